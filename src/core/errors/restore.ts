@@ -129,9 +129,9 @@ export const RESTORE_ERRORS = {
   RECORD_DAMAGED: {
     exitCodes: [3],
     meaning:
-      "The undo record of `outlast restore-rows`, or the record of what `outlast install` installed, is corrupt.",
+      "The undo record of `outlast restore-rows`, the record of a restore's problems, or the record of what `outlast install` installed, is corrupt.",
     remedy:
-      "Restore the file from a backup of the host. An installation record can also be moved away before running `outlast install` again.",
+      "Restore the file from a backup of the host. An installation record can also be moved away before running `outlast install` again. For the record of a restore's problems, restore again into an empty directory.",
   },
   RECORD_EXISTS: {
     exitCodes: [2],

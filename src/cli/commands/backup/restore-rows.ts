@@ -1,5 +1,6 @@
 // `outlast restore-rows`: copies rows from a restored database into the live one; docs/how-to/restore.md.
 import { Command, InvalidArgumentError, Option } from "commander";
+import { problemsExitCode } from "../../../core/problem.ts";
 import { type RowRestoreRequest, runRowRestore } from "../../../storage/backup/row-restore/run.ts";
 import { type TableArgument, parseTableArgument } from "../../../storage/backup/row-restore/select-tables.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
@@ -63,11 +64,12 @@ export function build(): Command {
     .option("--dry-run", "show the missing and changed rows, without changing anything")
     .option("--yes", "do not ask for confirmation")
     .addOption(outputOption())
-    .action((options: Omit<RowRestoreRequest, "confirm"> & { readonly yes?: boolean }) => {
+    .action(async (options: Omit<RowRestoreRequest, "confirm"> & { readonly yes?: boolean }) => {
       const signal = interruptSignal();
-      return runRowRestore(
+      const problems = await runRowRestore(
         { ...options, confirm: (verb) => confirmChange(options.yes === true, verb, signal) },
         signal,
       );
+      process.exitCode = problemsExitCode(problems);
     });
 }

@@ -6,6 +6,7 @@ import { skippedRowsOf } from "../row-restore/still-missing.ts";
 import type { RowRestorePlan } from "../row-restore/plan.ts";
 import type { CopyResult } from "../row-restore/copy-rows.ts";
 import type { UndoneTable } from "../row-restore/undo.ts";
+import { type Problem, problemJson, problemLines } from "../../../core/problem.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 
 const TRANSACTIONS_SHOWN_MAX = 3;
@@ -35,6 +36,11 @@ export function printRowDifferences({ differences, leftOut }: RowRestorePlan, ov
     if (changed > 0) printChangedRows(each, overwrites);
     for (const group of skipped) printSkippedRows(group, "cannot be restored");
   }
+}
+
+export function printRestoreProblems(problems: readonly Problem[], directory: string): void {
+  if (problems.length > 0) printProgress(`the restore that created ${directory} reported:`);
+  for (const line of problems.flatMap(problemLines)) printProgress(line);
 }
 
 function skipReason({ reason, parent }: SkippedRows): string {
@@ -134,6 +140,7 @@ export function printRowRestoreJson(
   plan: RowRestorePlan,
   result: CopyResult | null,
   record: string | null,
+  problems: readonly Problem[],
 ): void {
   const items = plan.differences.map(({ table, missing, taken, changed, by: rowsByWriter }) => ({
     table: table.name,
@@ -145,5 +152,12 @@ export function printRowRestoreJson(
       .map(([transaction, count]) => ({ transaction, rows: count })),
   }));
   const skipped = skippedRowsOf(plan, result);
-  printJson({ items, leftOut: plan.leftOut, skipped, done: result?.tables ?? null, record });
+  printJson({
+    items,
+    leftOut: plan.leftOut,
+    skipped,
+    done: result?.tables ?? null,
+    record,
+    problems: problems.map(problemJson),
+  });
 }

@@ -16,6 +16,7 @@ import type { BackupRepository } from "../../../engines/backup/repository-contra
 import type { BackupSelection } from "../selection.ts";
 import { estimateRestore } from "./estimate.ts";
 import { type InPlaceConfirmation, prepareInPlaceRestore } from "./in-place.ts";
+import { recordRestoreProblems } from "./problem-record.ts";
 import { chooseRecoveryTarget, type RecoveryTargetOptions } from "./recovery-target.ts";
 import { restoreAndVerify } from "./restore-test.ts";
 import { checkRestoreDirectory, type ClaimedDirectory, claimRestoreDirectory } from "./target-directory.ts";
@@ -119,6 +120,7 @@ export async function restoreFromRepository(
     queries,
     delivery,
     clock,
+    onRestored: ({ problems }) => recordRestoreProblems(directory, driver, delivery.role, problems),
   }).catch(async (cause: unknown) => {
     // The restore is complete, so keep it for the user to investigate why its validation failed.
     if (cause instanceof OutlastError && cause.failure.code === "BACKUP_NOT_PROVEN") await claimed.handOver();

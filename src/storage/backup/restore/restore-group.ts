@@ -6,6 +6,7 @@ import { connectRepository } from "../repository/connect.ts";
 import type { BackupSelection } from "../selection.ts";
 import { type ClaimedDirectory, claimRestoreDirectory } from "./target-directory.ts";
 import { estimateRestore } from "./estimate.ts";
+import { recordRestoreProblems } from "./problem-record.ts";
 import { restoreAndVerify } from "./restore-test.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import { backupDriverForEngine } from "../drivers.ts";
@@ -88,17 +89,19 @@ export async function restoreGroup(
     const queries = members.find((member) => member.name === name)?.backup.proof?.queries ?? [];
     const claimOptions = { cacheDirectory: defaultCacheDirectory(), clock, progress: printProgress };
     const claimed = claims.use(await claimRestoreDirectory(join(directory, name), claimOptions));
+    const driver = await backupDriverForEngine(choice.backup.engine);
     const { restored, testRecord } = await restoreAndVerify({
       ...driverEnvironment(),
       repository,
       signal,
       progress: printProgress,
-      driver: await backupDriverForEngine(choice.backup.engine),
+      driver,
       choice,
       directory: claimed.directory,
       progressFile: claimed.progressFile,
       queries,
       clock,
+      onRestored: (result) => recordRestoreProblems(claimed.directory, driver, "copy", result.problems),
     });
     restoredDirectories.push(claimed);
     problems.push(...(restored.problems ?? []));

@@ -29,6 +29,8 @@ export interface VerifiedRestoreTask extends BackupContext {
   readonly delivery?: RestoreDelivery;
   /** Path of the progress file (progress.ts). If absent, the restore cannot be resumed. */
   readonly progressFile?: string;
+  /** Runs once the data is in place, even if its validation then fails. */
+  readonly onRestored?: (restored: RestoreResult) => Promise<void>;
   readonly clock: Clock;
 }
 
@@ -61,6 +63,7 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
     tookMs,
     rows: task.isRestoreTest === true ? (restored.counted?.rows ?? null) : null,
   };
+  await task.onRestored?.(restored);
   refuseEmpty(restored, task.queries, backup.id);
   const doubt = restored.problems?.find(({ code }) => DATA_PROBLEMS.has(code));
   if (doubt !== undefined && task.isRestoreTest === true)

@@ -1,6 +1,7 @@
 // Runs a row restore or its undo: connects, shows the differences, asks for confirmation, and writes.
 import { resolve } from "node:path";
 import { OutlastError, usageError } from "../../../core/outcome.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type {
   LiveRowTarget,
   RestoredRowSource,
@@ -14,10 +15,12 @@ import { printJson, printProgress } from "../../../platform/runtime/print.ts";
 import { rowRestoreDriverFor } from "../drivers.ts";
 import {
   printRestoredRows,
+  printRestoreProblems,
   printRowDifferences,
   printRowRestoreJson,
   printUndoneRows,
 } from "../output/row-restore-messages.ts";
+import { readRestoreProblems } from "../restore/problem-record.ts";
 import { executeRowRestore, planRowRestore, shouldFireTriggers } from "./plan.ts";
 import type { TableArgument } from "./select-tables.ts";
 import { readUndoRecordHeader } from "./undo-record.ts";
@@ -39,10 +42,14 @@ export interface RowRestoreRequest {
   readonly output: "text" | "json";
 }
 
-export async function runRowRestore(options: RowRestoreRequest, signal: AbortSignal): Promise<void> {
+/** Returns the problems of the restore that created `from`. */
+export async function runRowRestore(
+  options: RowRestoreRequest,
+  signal: AbortSignal,
+): Promise<readonly Problem[]> {
   let isCommitted = false;
   try {
-    await restoreOrUndo(options, signal, () => (isCommitted = true));
+    return await restoreOrUndo(options, signal, () => (isCommitted = true));
   } catch (cause) {
     const isUnknown = cause instanceof OutlastError && cause.failure.code === "PUT_BACK_UNKNOWN";
     throw signal.aborted && !isUnknown && !isCommitted ? interrupted(options.into, cause) : cause;
@@ -66,7 +73,7 @@ async function restoreOrUndo(
   options: RowRestoreRequest,
   signal: AbortSignal,
   onCommit: () => void,
-): Promise<void> {
+): Promise<readonly Problem[]> {
   const { from, undo: undoDirectory, into } = options;
   if ((from === undefined) === (undoDirectory === undefined))
     throw usageError(
@@ -80,11 +87,12 @@ async function restoreOrUndo(
   if (undoDirectory !== undefined) {
     const header = await readUndoRecordHeader(resolve(undoDirectory));
     await using live = await driver.openLive(task);
-    return await undoRows(options, resolve(undoDirectory), header, live);
+    await undoRows(options, resolve(undoDirectory), header, live);
+    return [];
   }
   await using live = await driver.openLive(task);
   const directory = resolve(from ?? "");
-  await driver.withRestored(directory, live.database, task, (restored) =>
+  return await driver.withRestored(directory, live.database, task, (restored) =>
     copyRows(options, directory, { restored, live }, signal, onCommit),
   );
 }
@@ -95,15 +103,17 @@ async function copyRows(
   databases: { readonly restored: RestoredRowSource; readonly live: LiveRowTarget },
   signal: AbortSignal,
   onCommit: () => void,
-): Promise<void> {
+): Promise<readonly Problem[]> {
   const { changedBy, assumeUpdated, output } = options;
+  const problems = await readRestoreProblems(directory);
   const context = { ...databases, progress: printProgress };
   const plan = await planRowRestore(context, { tables: options.table, changedBy, assumeUpdated });
   if (output === "text") printRowDifferences(plan, changedBy.length > 0);
+  printRestoreProblems(problems, directory);
   if (options.dryRun === true || plan.tablesToChange.length === 0) {
-    if (output === "json") printRowRestoreJson(plan, null, null);
+    if (output === "json") printRowRestoreJson(plan, null, null, problems);
     if (options.dryRun !== true) requireAllRows(plan, null);
-    return;
+    return problems;
   }
   const triggers = shouldFireTriggers(options.triggers, plan.tablesWritten);
   await options.confirm("restore-rows");
@@ -111,9 +121,12 @@ async function copyRows(
   const undoDirectory = resolve(options.record ?? `${directory}.put-back-${at.replaceAll(/[:.]/g, "-")}`);
   const result = await executeRowRestore({ ...context, plan, triggers, undoDirectory, at, signal });
   onCommit();
-  if (output === "json") printRowRestoreJson(plan, result, undoDirectory);
+  if (output === "json") printRowRestoreJson(plan, result, undoDirectory, problems);
   else printRestoredRows(result, undoDirectory, databases.live.displayUrl, options.triggers);
   requireAllRows(plan, result);
+  if (problems.length > 0)
+    printProgress("next: the rows were committed; check them for the problems that the restore reported");
+  return problems;
 }
 
 async function undoRows(

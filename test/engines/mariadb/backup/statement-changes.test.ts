@@ -8,6 +8,7 @@ import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts"
 import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { catalogueProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
+import { readRestoreProblems } from "../../../../src/storage/backup/restore/problem-record.ts";
 import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
 import { failsWith } from "./model/rig.ts";
 import { BINLOG_VARIANTS, order, rig, signal, startServer } from "./spool-rig.ts";
@@ -97,4 +98,6 @@ test("a restore that replays statements exits with 5, alone and in a group", asy
     const { code, stderr } = await runCommand(argv, { signal, timeoutMs: 120_000 });
     assert.deepEqual([code, stderr.includes(CODE)], [5, true], stderr);
   }
+  for (const copy of ["to-0", "to-1/shop"])
+    assert.equal((await readRestoreProblems(join(directory, copy)))[0]?.code, CODE);
 });

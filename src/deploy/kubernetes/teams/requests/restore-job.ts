@@ -105,6 +105,7 @@ function buildContainers(options: RestoreJobOptions): object {
     name,
     valueFrom: { secretKeyRef: rows.passwordSecret },
   }));
+  // A restore that reports problems exits with 1 or 5, which fails the pod before any row is copied.
   return {
     initContainers: [restore],
     containers: [container("rows", rowsArguments(options, rows), password, [])],
