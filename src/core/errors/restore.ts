@@ -349,6 +349,13 @@ export const RESTORE_ERRORS = {
       "The data directory given with `--over` belongs to a standby. Restoring over it would create a second primary.",
     remedy: "Restore on the primary, then reseed the standby from it.",
   },
+  TARGET_UNVERIFIED: {
+    exitCodes: [5],
+    meaning:
+      "The query given to `--target-query` ran on trial restores whose data may differ from the original, so the point that the search found may not be the last good one. The message gives the reason.",
+    remedy:
+      "Check whether that reason affects the query's tables. If it does, choose the point with `--target-time`.",
+  },
   TRIGGERS: {
     exitCodes: [2],
     meaning:

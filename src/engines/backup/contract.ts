@@ -145,6 +145,8 @@ export interface LastGoodSearchTask extends Omit<RestoreTask, "queries"> {
   readonly query: ValidationQuery;
   /** Check every point at which replay can pause, instead of a sample. */
   readonly isExhaustive?: boolean | undefined;
+  /** Receives the reasons why the data on which the query ran may differ from the original. */
+  readonly onProblems: (problems: readonly Problem[]) => void;
 }
 
 export type RecoveryMarker =

@@ -122,7 +122,8 @@ async function restore(options: Options): Promise<void> {
     inPlace: options.over === undefined ? null : inPlaceConfirmation(options.over, signal),
   };
   const outcome = await restoreFromRepository(await selectBackups(options), request, signal);
-  if (outcome.kind === "restored") process.exitCode = problemsExitCode(outcome.report.problems ?? []);
+  const { problems = [] } = outcome.kind === "restored" ? outcome.report : outcome;
+  process.exitCode = problemsExitCode(problems);
   if (options.output === "json")
     return printJson(outcome.kind === "restored" ? restoreResultJson(outcome.report) : outcome.report);
   if (outcome.kind === "planned") return;

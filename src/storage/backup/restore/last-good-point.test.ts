@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../core/backup.ts";
 import { OutlastError } from "../../../core/outcome.ts";
+import { type Problem, unverified, warning } from "../../../core/problem.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
-import { findLastGoodPoint, type LastGoodPointTask } from "./last-good-point.ts";
-import type { LastGoodResult } from "../../../engines/backup/contract.ts";
+import { findLastGoodPoint, type LastGoodPointTask, searchProblems } from "./last-good-point.ts";
+import type { LastGoodResult, LastGoodSearchTask } from "../../../engines/backup/contract.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 
 const copy = (day: number): BackupRecord => ({
@@ -22,7 +23,7 @@ const copy = (day: number): BackupRecord => ({
 /** `found` holds the result of replaying each backup. */
 const search = (
   found: Readonly<Record<string, LastGoodResult["outcome"]>>,
-  { unchecked: uncheckedPoints = 0, isExhaustive = false } = {},
+  { unchecked: uncheckedPoints = 0, isExhaustive = false, problems = [] as readonly Problem[] } = {},
   progress: (line: string) => void = () => undefined,
 ) =>
   findLastGoodPoint({
@@ -32,7 +33,8 @@ const search = (
     progress,
     isExhaustive,
     driver: {
-      findLastGood: async ({ choice }: { readonly choice: { readonly backup: BackupRecord } }) => {
+      findLastGood: async ({ choice, onProblems }: LastGoodSearchTask) => {
+        onProblems(problems);
         const kind = found[choice.backup.id.split(" ")[1] ?? ""];
         return kind === "good-until"
           ? { outcome: kind, at: choice.backup.id, badAt: "later", uncheckedPoints }
@@ -40,6 +42,8 @@ const search = (
       },
     },
   } as unknown as LastGoodPointTask);
+const doubt = unverified("BINLOG_HAS_STATEMENTS", "the rows may differ", "check them");
+const hostWarning = warning("DATABASE_UNUSABLE", "a library is missing", "install it");
 const refusedWith = (code: string) => (cause: unknown) =>
   cause instanceof OutlastError && cause.failure.code === code && cause.exitCode === 1;
 
@@ -74,6 +78,22 @@ test("the result says what was not checked, and how to search the rest", async (
   assert.match(lines.at(-1) ?? "", /^warning: .* 7 points after backup copy 2 .*--exhaustive/);
 });
 
+test("the problems of trial restores become one problem, unless the final restore reports them", async () => {
+  const found = { 1: "good-until", 2: "never-good" } as const;
+  const { trialProblems } = await search(found, { problems: [hostWarning, doubt] });
+  const [problem, ...others] = searchProblems(trialProblems);
+  assert.deepEqual([problem?.code, problem?.severity, others], ["TARGET_UNVERIFIED", "unknown", []]);
+  assert.match(problem?.cause ?? "", /BINLOG_HAS_STATEMENTS: the rows may differ$/);
+  assert.deepEqual(searchProblems(trialProblems, [doubt]), []);
+  assert.equal(searchProblems(trialProblems, [{ ...doubt, cause: "other rows may differ" }]).length, 1);
+});
+
+test("a search that fails mentions the problems of its trial restores", async () => {
+  const options = { problems: [doubt] };
+  await assert.rejects(search({ 1: "never-good" }, options), /NEVER_GOOD .*the rows may differ/);
+  await assert.rejects(search({ 1: "good-to-the-end" }, options), /NO_MISTAKE_FOUND .*the rows may differ/);
+});
+
 test("without a log archive, base backups are restored and queried, each in an empty directory", async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "outlast-mistake-"));
   t.after(() => removeTree(directory));
@@ -88,11 +108,18 @@ test("without a log archive, base backups are restored and queried, each in an e
         restore: async ({ choice }: { readonly choice: { readonly backup: BackupRecord } }) => {
           assert.deepEqual(await readdir(directory), []);
           await writeFile(join(directory, "data"), "");
-          return { answers: [answers[choice.backup.id.split(" ")[1] ?? ""] ?? null] };
+          return {
+            answers: [answers[choice.backup.id.split(" ")[1] ?? ""] ?? null],
+            problems: [hostWarning, doubt],
+          };
         },
       },
     } as unknown as LastGoodPointTask);
-  assert.deepEqual(await ask({ 1: "5", 2: "5", 3: "0", 4: "0" }), { at: copy(2).at, badAt: copy(3).at });
+  assert.deepEqual(await ask({ 1: "5", 2: "5", 3: "0", 4: "0" }), {
+    at: copy(2).at,
+    badAt: copy(3).at,
+    trialProblems: [doubt, doubt, doubt],
+  });
   const twice = { 1: "5", 2: "0", 3: "5", 4: "0", 5: "0", 6: "5", 7: "0" };
   assert.equal((await ask(twice, true)).at, copy(6).at);
   await assert.rejects(ask({ 1: "5", 2: "5" }), refusedWith("NO_MISTAKE_FOUND"));

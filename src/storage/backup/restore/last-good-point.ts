@@ -2,6 +2,8 @@
 import type { BackupRecord, ValidationQuery } from "../../../core/backup.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
+import { formatPlural } from "../../../core/text/quantities.ts";
 import { clearDirectory } from "../../../platform/runtime/files/files.ts";
 import { branchesSharedUntil } from "../../../engines/backup/timeline-branch.ts";
 import {
@@ -44,14 +46,48 @@ export interface LastGoodPoint {
   readonly selector?: BackupSelector;
 }
 
-const searchError = (
+interface Search extends LastGoodPointTask {
+  /** The problems of the trial restores so far, without warnings, which concern only this host. */
+  readonly trialProblems: readonly Problem[];
+  readonly onProblems: (problems: readonly Problem[]) => void;
+}
+
+/** Summarises in one problem those of the trial restores that the final restore has not `reported`. */
+export function searchProblems(
+  trialProblems: readonly Problem[],
+  reported: readonly Problem[] = [],
+): Problem[] {
+  const unreported = trialProblems.filter(({ cause }) => !reported.some((each) => each.cause === cause));
+  const [first] = unreported;
+  if (first === undefined) return [];
+  const others = new Set(unreported.map(({ cause }) => cause)).size - 1;
+  const reason = `${first.code}${first.location === null ? "" : ` in ${first.location}`}: ${first.cause}`;
+  return [
+    unverified(
+      "TARGET_UNVERIFIED",
+      `the search for the recovery target ran on data that may differ from the original, so its result may be wrong. It found ${reason}${others > 0 ? `, and ${formatPlural(others, "other problem")}` : ""}`,
+      "check whether that affects the query's tables; if it does, choose the point with --target-time",
+    ),
+  ];
+}
+
+function searchError(
   code: ErrorCode,
   what: string,
   next: string,
-  { query }: LastGoodPointTask,
-): OutlastError => definiteError(code, 1, what, `${query.database}: ${query.text}`, next);
+  { query, trialProblems }: Search,
+): OutlastError {
+  const doubts = searchProblems(trialProblems);
+  return definiteError(
+    code,
+    1,
+    [what, ...doubts.map(({ cause }) => cause)].join("; however, "),
+    `${query.database}: ${query.text}`,
+    [...doubts.map(({ remedy }) => remedy), next].join(". Otherwise "),
+  );
+}
 
-const stillTrueError = (latest: string, task: LastGoodPointTask): OutlastError =>
+const stillTrueError = (latest: string, task: Search): OutlastError =>
   searchError(
     "NO_MISTAKE_FOUND",
     `the query still returns true at ${latest}, the latest restorable point`,
@@ -98,7 +134,7 @@ function withWarning(
   return point;
 }
 
-function neverTrueError(unchecked: readonly UncheckedPoints[], task: LastGoodPointTask): OutlastError {
+function neverTrueError(unchecked: readonly UncheckedPoints[], task: Search): OutlastError {
   const checkQuery = "check the query by running it on a database restored with 'outlast restore'";
   if (unchecked[0] !== undefined)
     return searchError(
@@ -114,9 +150,20 @@ function neverTrueError(unchecked: readonly UncheckedPoints[], task: LastGoodPoi
   return searchError("NEVER_GOOD", what, checkQuery, task);
 }
 
-export async function findLastGoodPoint(task: LastGoodPointTask): Promise<LastGoodPoint> {
+export async function findLastGoodPoint(
+  task: LastGoodPointTask,
+): Promise<LastGoodPoint & Pick<Search, "trialProblems">> {
   const { driver } = task;
-  return "findLastGood" in driver ? await searchLog(driver, task) : await searchBaseBackups(driver, task);
+  const trialProblems: Problem[] = [];
+  const search: Search = {
+    ...task,
+    trialProblems,
+    onProblems: (problems) =>
+      trialProblems.push(...problems.filter(({ severity }) => severity !== "warning")),
+  };
+  const point =
+    "findLastGood" in driver ? await searchLog(driver, search) : await searchBaseBackups(driver, search);
+  return { ...point, trialProblems };
 }
 
 /** One coverage for each base backup in the past of the latest selected point, newest first. Other branches did not lead to the mistake. */
@@ -138,7 +185,7 @@ function coveragesToSearch({ records, selector = {} }: LastGoodPointTask): Backu
   );
 }
 
-async function searchLog(driver: LogBackupDriver, task: LastGoodPointTask): Promise<LastGoodPoint> {
+async function searchLog(driver: LogBackupDriver, task: Search): Promise<LastGoodPoint> {
   const { records, progress } = task;
   let nextBackupAt: string | null = null;
   const unchecked: UncheckedPoints[] = [];
@@ -171,10 +218,7 @@ async function searchLog(driver: LogBackupDriver, task: LastGoodPointTask): Prom
  * Without a log archive, nothing between two backups can be restored, so the result is the time of the last good
  * backup.
  */
-async function searchBaseBackups(
-  driver: SnapshotBackupDriver,
-  task: LastGoodPointTask,
-): Promise<LastGoodPoint> {
+async function searchBaseBackups(driver: SnapshotBackupDriver, task: Search): Promise<LastGoodPoint> {
   const { query, directory, progress } = task;
   const backups = coveragesToSearch(task).map(({ backup }) => backup);
   const checked = new Set<number>();
@@ -185,7 +229,8 @@ async function searchBaseBackups(
     progress(`checking backup ${backup.id}, taken at ${backup.at}`);
     try {
       const choice = { backup, logs: [], to: null };
-      const { answers } = await driver.restore({ ...task, choice, queries: [query] });
+      const { answers, problems = [] } = await driver.restore({ ...task, choice, queries: [query] });
+      task.onProblems(problems);
       return isTruthyAnswer(answers[0] ?? null);
     } finally {
       await clearDirectory(directory);

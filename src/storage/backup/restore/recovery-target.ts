@@ -15,6 +15,7 @@ import { latestPointAmbiguity } from "../catalogue/ambiguous-latest.ts";
 import { backupDriverForEngine } from "../drivers.ts";
 import { type BackupRecord, type ValidationQuery, parseValidationQuery } from "../../../core/backup.ts";
 import { OutlastError, usageError } from "../../../core/outcome.ts";
+import type { Problem } from "../../../core/problem.ts";
 import { restoreRefusalError } from "../output/restore-messages.ts";
 
 export interface RecoveryTargetOptions extends BackupSelector {
@@ -66,10 +67,11 @@ export function chooseLatest(
   return latest;
 }
 
+/** `trialProblems` are those of the restores on which `--target-query` ran. */
 export async function chooseRecoveryTarget(
   options: RecoveryTargetOptions,
   task: RecoveryTargetTask,
-): Promise<RestoreChoice> {
+): Promise<RestoreChoice & { readonly trialProblems?: readonly Problem[] }> {
   const { targetTime: at, lsn, xid, restorePoint, cluster, timeline, backup } = options;
   const selector = { cluster, timeline, backup };
   const pick = (records: readonly BackupRecord[], target: RequestedTarget) =>
@@ -104,7 +106,13 @@ export async function chooseRecoveryTarget(
     directory: await task.scratch(),
   });
   task.progress(`the query was last true at ${lastGood.at}, and no longer true at ${lastGood.badAt}`);
-  return pick(await task.reread(), { ...selector, ...lastGood.selector, kind: "moment", at: lastGood.at });
+  const choice = pick(await task.reread(), {
+    ...selector,
+    ...lastGood.selector,
+    kind: "moment",
+    at: lastGood.at,
+  });
+  return { ...choice, trialProblems: lastGood.trialProblems };
 }
 
 async function locateOnce(

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import type { ValidationQuery } from "../../../core/backup.ts";
 import { type Failure, OutlastError, usageError } from "../../../core/outcome.ts";
+import { type Problem, problemJson, problemLines } from "../../../core/problem.ts";
 import type { RestoreDelivery, RestoreResult } from "../../../engines/backup/contract.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -16,6 +17,7 @@ import type { BackupRepository } from "../../../engines/backup/repository-contra
 import type { BackupSelection } from "../selection.ts";
 import { estimateRestore } from "./estimate.ts";
 import { type InPlaceConfirmation, prepareInPlaceRestore } from "./in-place.ts";
+import { searchProblems } from "./last-good-point.ts";
 import { recordRestoreProblems } from "./problem-record.ts";
 import { chooseRecoveryTarget, type RecoveryTargetOptions } from "./recovery-target.ts";
 import { restoreAndVerify } from "./restore-test.ts";
@@ -34,7 +36,7 @@ export interface RepositoryRestoreRequest extends RecoveryTargetOptions {
 
 /** `report` is the JSON output of `outlast restore`. */
 type RestoreOutcome =
-  | { readonly kind: "planned"; readonly report: object }
+  | { readonly kind: "planned"; readonly report: object; readonly problems: readonly Problem[] }
   | {
       readonly kind: "restored";
       readonly report: RestoreResult & { readonly folder: string };
@@ -51,6 +53,10 @@ export const withCompleteCatalogue = (repository: BackupRepository): BackupRepos
     return records;
   },
 });
+
+function printProblems(problems: readonly Problem[]): void {
+  for (const line of problems.flatMap(problemLines)) printProgress(line);
+}
 
 export async function restoreFromRepository(
   { repository: spec, workload }: BackupSelection,
@@ -91,7 +97,12 @@ export async function restoreFromRepository(
     await claimed.empty();
     return claimed.directory;
   };
-  const choice = await chooseRecoveryTarget(options, { ...context, records, reread, scratch });
+  const { trialProblems = [], ...choice } = await chooseRecoveryTarget(options, {
+    ...context,
+    records,
+    reread,
+    scratch,
+  });
   const { backup } = choice;
   if (backup.engine !== "postgresql" && (delivery.role === "standby" || options.recoveryOption !== undefined))
     throw usageError(
@@ -106,11 +117,15 @@ export async function restoreFromRepository(
     if (replacement === null && claiming === undefined)
       await checkRestoreDirectory(options.to, defaultCacheDirectory());
     const plan = { dryRun: true, ...restorePlanJson(choice, estimate), folder: resolve(options.to) };
-    return { kind: "planned", report: plan };
+    const problems = searchProblems(trialProblems);
+    printProblems(problems);
+    const report = problems.length === 0 ? plan : { ...plan, problems: problems.map(problemJson) };
+    return { kind: "planned", report, problems };
   }
   const driver = await backupDriverForEngine(backup.engine);
   const claimed = await claim();
   const { directory } = claimed;
+  let problems: readonly Problem[] = [];
   const { restored, testRecord } = await restoreAndVerify({
     ...context,
     driver,
@@ -120,8 +135,12 @@ export async function restoreFromRepository(
     queries,
     delivery,
     clock,
-    onRestored: ({ problems }) => recordRestoreProblems(directory, driver, delivery.role, problems),
+    async onRestored({ problems: reported = [] }) {
+      problems = [...reported, ...searchProblems(trialProblems, reported)];
+      await recordRestoreProblems(directory, driver, delivery.role, problems);
+    },
   }).catch(async (cause: unknown) => {
+    printProblems(problems);
     // The restore is complete, so keep it for the user to investigate why its validation failed.
     if (cause instanceof OutlastError && cause.failure.code === "BACKUP_NOT_PROVEN") await claimed.handOver();
     throw cause;
@@ -135,6 +154,7 @@ export async function restoreFromRepository(
     folder: replacement === null ? directory : resolve(options.to),
     tookMs: testRecord.tookMs,
     ...result,
+    ...(problems.length === 0 ? {} : { problems }),
   };
   return { kind: "restored", report, canRestoreRows: delivery.role === "copy" && "findLastGood" in driver };
 }

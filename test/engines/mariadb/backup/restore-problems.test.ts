@@ -59,3 +59,32 @@ test("restore-rows reports the problems of the restore, and still copies the row
   assert.match(copied.stderr, /BINLOG_HAS_STATEMENTS.*the rows were committed/s);
   assert.equal((await server.sql("SELECT id FROM shop.orders WHERE id = 2")).length, 1);
 });
+
+test("--target-query reports the problems after the point that it finds", async () => {
+  await using server = await startServer();
+  await using archiver = await rig.follow(server, "search");
+  await archiver.archiveBatch();
+  await rig.take(server, "search");
+  for (const statements of [
+    [order(2), "CREATE TABLE shop.notes (id INT, KEY (id))", "INSERT INTO shop.notes VALUES (NULL)"],
+    ["DELETE FROM shop.orders WHERE id = 2"],
+    ["ALTER TABLE shop.notes MODIFY id INT AUTO_INCREMENT"], // The check pauses at a stop of the search.
+    ["SET binlog_format = STATEMENT", order(3)],
+  ]) {
+    await server.sql("DO SLEEP(1.1)", ...statements); // The search has at most one stop in a second.
+    await archiver.archiveBatch();
+  }
+  const root = await rig.newDirectory();
+  const search = (name: string, query: string, ...flags: string[]) =>
+    restore("search", join(root, name), "--target-query", `shop: ${query}`, ...flags);
+  const query = "select count(*) from orders where id = 2";
+
+  const found = await search("found", query, "-o", "json");
+  assert.equal(found.code, 5, found.stderr);
+  assert.deepEqual(codesIn(found.stdout), ["TARGET_UNVERIFIED"]);
+  assert.match(found.stdout, /1 change in statement format.*and 1 other problem/);
+  assert.deepEqual(codesIn(await readFile(join(root, "found", RECORD), "utf8")), ["TARGET_UNVERIFIED"]);
+  const planned = await search("planned", query, "--dry-run");
+  assert.deepEqual([planned.code, planned.stderr.includes("TARGET_UNVERIFIED")], [5, true], planned.stderr);
+  assert.match((await search("never", "select 0")).stderr, /NEVER_GOOD .*BINLOG_HAS_STATEMENTS/);
+});

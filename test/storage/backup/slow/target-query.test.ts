@@ -44,6 +44,7 @@ test("a state that lasted for a second is found in a day without other work", as
     choice: { ...latest, to: new Date(Date.now() + 86_400_000).toISOString() },
     directory: await mkdtemp(`${archive.task.directory}-search-`),
     query: { database: "postgres", text: "select count(*) from notes where note = 'good'" },
+    onProblems: (problems) => assert.deepEqual(problems, []),
   });
   assert.partialDeepStrictEqual(result, { outcome: "good-until", uncheckedPoints: 0 });
 });
@@ -68,6 +69,7 @@ test("a state that the sample misses is not called never true, and an exhaustive
       choice: { ...latest, to: new Date(Date.now() + 86_400_000).toISOString() },
       directory: await mkdtemp(`${archive.task.directory}-search-`),
       query: { database: "postgres", text: "select n = 1 from counter" },
+      onProblems: (problems) => assert.deepEqual(problems, []),
       isExhaustive,
     });
   const sampled = await search(false);

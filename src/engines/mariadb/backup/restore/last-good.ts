@@ -5,9 +5,10 @@ import { clearDirectory } from "../../../../platform/runtime/files/files.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { isTruthyAnswer } from "../../../backup/validation-query.ts";
 import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
+import { checkedReplay } from "./checked-replay.ts";
 import { loadMariadbBackup } from "./load.ts";
 import { readStopPoints } from "../binlog/scan.ts";
-import { setReplayStart, replayBinlogUntil } from "./replay.ts";
+import { setReplayStart } from "./replay.ts";
 import { sampleEvenly, type SearchStop, searchStops } from "./search-stops.ts";
 
 /** Stops per replay. Each replay narrows the interval by this factor. */
@@ -56,7 +57,7 @@ async function queryEachStop(
   task: LastGoodSearchTask,
   interval: readonly [SearchStop, SearchStop] | null,
 ): Promise<SearchOutcome> {
-  const { choice, signal, directory, query } = task;
+  const { choice, directory, query } = task;
   const loaded = await loadMariadbBackup(task);
   const { log } = loaded;
   const stopPoints = log === null ? [] : (await readStopPoints(directory, log, choice)).stopPoints;
@@ -67,14 +68,17 @@ async function queryEachStop(
   );
   await using server = await startIsolatedMariadb(loaded);
   if (log !== null) await setReplayStart(server, log.from);
+  const replay = log === null ? null : checkedReplay(server, log.from, task);
   let good: SearchStop | null = null;
   let bad: SearchStop | null = null;
   const sample = task.isExhaustive === true ? candidates : sampleEvenly(candidates, STOPS);
   for (const stop of sample) {
-    if (stop.position > 0) await replayBinlogUntil(server, stop.position, directory, signal);
+    if (stop.position > 0) await replay?.replayUntil(stop.position);
     if (await isQueryTrue(server, query)) [good, bad] = [stop, null];
     else bad ??= stop;
   }
+  // Later replays repeat a part of the first one.
+  if (interval === null) task.onProblems([...loaded.problems, ...((await replay?.problems()) ?? [])]);
   if (good === null) return { outcome: "never-good", uncheckedPoints: candidates.length - sample.length };
   if (bad === null) return { outcome: "good-to-the-end" };
   const uncheckedPoints = candidates.length - candidates.indexOf(bad) - (sample.length - sample.indexOf(bad));

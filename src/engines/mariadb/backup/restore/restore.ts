@@ -2,8 +2,6 @@
 // checks the contents and shuts down cleanly.
 import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
-import { type Problem, unverified } from "../../../../core/problem.ts";
-import { formatPlural } from "../../../../core/text/quantities.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { listDirectory, fileSize } from "../../../../platform/runtime/files/files.ts";
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
@@ -11,20 +9,17 @@ import { countRows } from "../../../backup/count-rows.ts";
 import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { type BinlogStopPoint, stopPointAt, ambiguousIntervalAt } from "../binlog/stop-points.ts";
-import { autoIncrementCheck } from "./auto-increment-problems.ts";
+import { checkedReplay } from "./checked-replay.ts";
 import { deliverMariadbRestore, refuseUnsupportedDelivery } from "./deliver.ts";
 import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
 import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
 import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
-import { findStatementChanges, type StatementChanges } from "../binlog/statement-changes.ts";
-import { setReplayStart, endBinlogReplay, replayBinlogWithChecks, requireBinlogUpTo } from "./replay.ts";
-import { storedDivisionCheck } from "./stored-division-problems.ts";
-import { timeZoneCheck } from "./time-zone-problems.ts";
+import { setReplayStart, endBinlogReplay, requireBinlogUpTo } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
 export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> {
-  const { choice, directory, signal, progress, resumableSteps = UNRECORDED_STEPS } = task;
+  const { choice, directory, progress, resumableSteps = UNRECORDED_STEPS } = task;
   refuseUnsupportedDelivery(task.delivery, directory);
   const startedMs = clock.nowMs();
   // After a crash, a replica cannot determine whether it applied the last DDL statement.
@@ -49,11 +44,9 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
     if (stopPoint !== null) {
       const range = { from: loaded.log.from, to: stopPoint.position };
       const eventStatuses = await readEventStatuses(server);
-      const changes = await findStatementChanges(directory, range, signal);
-      const timeZone = timeZoneCheck(server, task.choice);
-      const checks = [timeZone.check, autoIncrementCheck(server), storedDivisionCheck(server)];
-      const tableProblems = await replayBinlogWithChecks(server, range, checks, directory, signal);
-      dataProblems.push(...statementProblems(changes), ...(await timeZone.problems()), ...tableProblems);
+      const replay = checkedReplay(server, range.from, task);
+      await replay.replayUntil(range.to);
+      dataProblems.push(...(await replay.problems()));
       await restoreEventStatuses(server, eventStatuses, directory, range);
     }
     await endBinlogReplay(server);
@@ -73,17 +66,6 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
     replayedMs: clock.nowMs() - startedMs - copiedMs,
   };
 }
-
-const statementProblems = (changes: StatementChanges | null): Problem[] =>
-  changes === null
-    ? []
-    : [
-        unverified(
-          "BINLOG_HAS_STATEMENTS",
-          `the binlog has ${formatPlural(changes.count, "change")} in statement format, the first at GTID ${changes.firstGtid}, so the restored rows may differ from the original ones`,
-          "read those statements with mariadb-binlog and check their tables; one that is deterministic has given the same rows",
-        ),
-      ];
 
 async function targetStopPoint(
   { log, directory }: LoadedMariadbBackup,

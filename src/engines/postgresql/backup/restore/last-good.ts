@@ -6,8 +6,10 @@ import type { ValidationQuery } from "../../../../core/backup.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { clearDirectory } from "../../../../platform/runtime/files/files.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
+import { type Problem, problemFromFailure } from "../../../../core/problem.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { laterTimestamp } from "../../../backup/coverage.ts";
+import { parseLsnText } from "../../../backup/timeline-branch.ts";
 import { isTruthyAnswer } from "../../../backup/validation-query.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
 import { startSteppedReplay, setApplyDelay } from "./stepped-replay.ts";
@@ -19,7 +21,15 @@ import {
   withServerDirectory,
 } from "../isolated/isolated-server.ts";
 import { prepareRecovery } from "./restore.ts";
-import { replaySettings, rollForward } from "./roll-forward.ts";
+import {
+  completenessProblems,
+  replaySettings,
+  rollForward,
+  tablespaceDoubt,
+  unverifiedTablespaceFiles,
+  type WalReplay,
+} from "./roll-forward.ts";
+import type { TablespaceFiles } from "./tablespace-files.ts";
 
 /** Steps per replay. */
 const STEPS = 200;
@@ -97,13 +107,36 @@ async function replayAndQuery(
     const { sampledCommitsUs = [], laterCommits = 0, next = null } = replay?.target ?? {};
     // A step runs a few milliseconds too far. The one to time 0 does not, and shows the backup itself.
     const stopsMs = [...(isFirst ? [0] : []), ...stopTimes(fromMs, untilMs, sampledCommitsUs)];
+    const backedUp = isFirst ? await unverifiedTablespaceFiles(task) : null;
+    const afterReplay = async (server: IsolatedPostgresql) => {
+      if (backedUp !== null) task.onProblems(await tablespaceProblems(server, task, replay, backedUp));
+    };
     const { answeredAt, ...outcome } = await withServerDirectory(spec.directory, (serverDirectory) =>
-      queryEachStep(task, spec, serverDirectory, settings, stopsMs),
+      queryEachStep(task, spec, serverDirectory, settings, stopsMs, afterReplay),
     );
     const checked = answeredAt.filter((at) => next === null || timestampToMicros(at) < next.atUs).length;
     return { ...outcome, uncheckedPoints: Math.max(0, laterCommits + 1 - checked) };
   } finally {
     await clearDirectory(task.directory);
+  }
+}
+
+/** An incomplete backup does not stop the search, because the last good point may lie in another one. */
+async function tablespaceProblems(
+  server: IsolatedPostgresql,
+  task: LastGoodSearchTask,
+  replay: WalReplay | null,
+  backedUp: TablespaceFiles,
+): Promise<Problem[]> {
+  // A stepped replay continues after the last commit, and may create files there.
+  const { rows } = await server.client.query<{ lsn: string }>("select pg_last_wal_replay_lsn()::text as lsn");
+  try {
+    const replayedLsn = parseLsnText(rows[0]?.lsn ?? "") ?? undefined;
+    const doubt = await tablespaceDoubt(server, task, replay, backedUp, replayedLsn);
+    return completenessProblems(task.choice.backup.id, doubt);
+  } catch (cause) {
+    if (!(cause instanceof OutlastError) || cause.failure.code !== "BACKUP_DATA_MISSING") throw cause;
+    return [{ ...problemFromFailure("failing", cause.failure), location: cause.failure.where }];
   }
 }
 
@@ -124,6 +157,7 @@ async function queryEachStep(
   serverDirectory: string,
   settings: Readonly<Record<string, string>>,
   stopsMs: readonly number[],
+  afterReplay: (server: IsolatedPostgresql) => Promise<void>,
 ): Promise<SearchOutcome & { readonly answeredAt: readonly string[] }> {
   await writeFile(join(spec.directory, "standby.signal"), ""); // wait at the end of the WAL instead of promoting
   await setApplyDelay(serverDirectory);
@@ -153,6 +187,7 @@ async function queryEachStep(
     if (answer === "in-flight") inconclusiveAt = at;
     else answeredAt.push(at);
   }
+  await afterReplay(running);
   if (lastGoodAt === null) return { outcome: "never-good", inconclusiveAt, answeredAt };
   return firstBadAt === null
     ? { outcome: "good-to-the-end", answeredAt }

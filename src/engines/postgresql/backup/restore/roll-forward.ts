@@ -3,7 +3,7 @@ import { lstat, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TimelineHistory } from "../../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../../core/outcome.ts";
-import { unverified } from "../../../../core/problem.ts";
+import { type Problem, unverified } from "../../../../core/problem.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import {
   listDirectory,
@@ -84,8 +84,7 @@ export async function rollForward(
 ): Promise<Omit<RestoreResult, "copiedMs" | "replayedMs" | "start">> {
   const { directory: dataDirectory, delivery, resumableSteps = UNRECORDED_STEPS } = task;
   const isStandby = delivery?.role === "standby";
-  const hasFileList = task.repository.postgresql?.confirmComplete === undefined;
-  const backedUp = hasFileList ? null : await listTablespaceFiles(dataDirectory);
+  const backedUp = await unverifiedTablespaceFiles(task);
   const wasReplayed = ["replaying", "whole"].includes(resumableSteps.inPlaceState()?.stage ?? "");
   if (replay !== null) {
     await writeFile(join(dataDirectory, SIGNAL), "");
@@ -133,12 +132,20 @@ export async function rollForward(
   });
 }
 
+/** Lists the files of the tablespaces before replay. Null if the backup has a list of its files, and so needs no such check. */
+export const unverifiedTablespaceFiles = async ({
+  repository,
+  directory,
+}: Pick<RestoreTask, "repository" | "directory">): Promise<TablespaceFiles | null> =>
+  repository.postgresql?.confirmComplete === undefined ? null : await listTablespaceFiles(directory);
+
 /** Why the backup's tablespaces may be incomplete, or null. `replay` is null if `backedUp` was listed after an earlier attempt's replay. */
-async function tablespaceDoubt(
+export async function tablespaceDoubt(
   { client }: IsolatedPostgresql,
-  { choice: { backup }, directory, signal }: RollTask,
+  { choice: { backup }, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
   replay: WalReplay | null,
   backedUp: TablespaceFiles,
+  untilLsn = replay?.target.last?.end ?? backup.to,
 ): Promise<string | null> {
   if (replay === null)
     return backedUp.size === 0 ? null : "an interrupted attempt had changed the files of its tablespaces";
@@ -150,7 +157,7 @@ async function tablespaceDoubt(
     directory,
     backedUp,
     wal: replay.wal,
-    scan: { from: backup.from, untilLsn: replay.target.last?.end ?? backup.to, signal },
+    scan: { from: backup.from, untilLsn, signal },
     server: {
       majorVersion: Number.parseInt(backup.version, 10),
       blockBytes: Number(rows[0]?.block),
@@ -158,6 +165,15 @@ async function tablespaceDoubt(
     },
   });
 }
+
+export const completenessProblems = (backupId: string, doubt: string | null): Problem[] =>
+  (doubt === null ? [] : [doubt]).map((reason) =>
+    unverified(
+      "BACKUP_COMPLETENESS_UNKNOWN",
+      `backup ${backupId} may lack the last part of a tablespace: ${reason}`,
+      "run pg_amcheck on a restored copy, or take a new backup and restore that",
+    ),
+  );
 
 interface ReplayEnd {
   readonly timeline: number;
@@ -247,13 +263,7 @@ async function inspectContents(
   { queries, isRestoreTest, choice, repository, signal }: RollTask,
   doubt: string | null,
 ) {
-  const doubts = (doubt === null ? [] : [doubt]).map((reason) =>
-    unverified(
-      "BACKUP_COMPLETENESS_UNKNOWN",
-      `backup ${choice.backup.id} may lack the last part of a tablespace: ${reason}`,
-      "run pg_amcheck on a restored copy, or take a new backup and restore that",
-    ),
-  );
+  const doubts = completenessProblems(choice.backup.id, doubt);
   const { rows } = await server.client.query<{ name: string; bytes: string }>(USABLE_DATABASES);
   const confirmComplete = repository.postgresql?.confirmComplete;
   if (confirmComplete !== undefined) {

@@ -1,0 +1,51 @@
+// Replays the binlog, in one step or several, and finds out whether the replayed rows may differ from the original ones.
+import { type Problem, unverified } from "../../../../core/problem.ts";
+import { formatPlural } from "../../../../core/text/quantities.ts";
+import type { RestoreTask } from "../../../backup/contract.ts";
+import { findStatementChanges, type StatementChanges } from "../binlog/statement-changes.ts";
+import type { IsolatedMariadb } from "../isolated-server.ts";
+import { autoIncrementCheck } from "./auto-increment-problems.ts";
+import { replayBinlogWithChecks } from "./replay.ts";
+import { storedDivisionCheck } from "./stored-division-problems.ts";
+import { timeZoneCheck } from "./time-zone-problems.ts";
+
+export interface CheckedReplay {
+  replayUntil(position: number): Promise<void>;
+  /** The problems of everything that has been replayed. */
+  problems(): Promise<Problem[]>;
+}
+
+/** `from` is the position that was given to `setReplayStart`. */
+export function checkedReplay(
+  server: IsolatedMariadb,
+  from: number,
+  { choice, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
+): CheckedReplay {
+  const timeZone = timeZoneCheck(server, choice);
+  const checks = [timeZone.check, autoIncrementCheck(server), storedDivisionCheck(server)];
+  const tableProblems: Problem[] = [];
+  let replayedTo = from;
+  return {
+    async replayUntil(to) {
+      const range = { from: replayedTo, to };
+      tableProblems.push(...(await replayBinlogWithChecks(server, range, checks, directory, signal)));
+      replayedTo = to;
+    },
+    async problems() {
+      if (replayedTo === from) return [];
+      const changes = await findStatementChanges(directory, { from, to: replayedTo }, signal);
+      return [...statementProblems(changes), ...(await timeZone.problems()), ...tableProblems];
+    },
+  };
+}
+
+const statementProblems = (changes: StatementChanges | null): Problem[] =>
+  changes === null
+    ? []
+    : [
+        unverified(
+          "BINLOG_HAS_STATEMENTS",
+          `the binlog has ${formatPlural(changes.count, "change")} in statement format, the first at GTID ${changes.firstGtid}, so the restored rows may differ from the original ones`,
+          "read those statements with mariadb-binlog and check their tables; one that is deterministic has given the same rows",
+        ),
+      ];
