@@ -14,11 +14,9 @@ import type {
   RestoreResult,
   BackupContext,
 } from "../../../engines/backup/contract.ts";
+import { isDataProblem } from "../../../engines/backup/host-problems.ts";
 import { withRestoreSteps } from "./progress.ts";
 import { failureRecord } from "../repository/verify.ts";
-
-/** These concern the restored data, and not the host that restores. */
-const DATA_PROBLEMS = new Set<ErrorCode>(["BINLOG_HAS_STATEMENTS", "GENERATED_VALUES_DIFFER"]);
 
 export interface VerifiedRestoreTask extends BackupContext {
   readonly driver: AnyBackupDriver;
@@ -65,7 +63,7 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
   };
   await task.onRestored?.(restored);
   refuseEmpty(restored, task.queries, backup.id);
-  const doubt = restored.problems?.find(({ code }) => DATA_PROBLEMS.has(code));
+  const doubt = restored.problems?.find(isDataProblem);
   if (doubt !== undefined && task.isRestoreTest === true)
     throw new OutlastError(
       {
