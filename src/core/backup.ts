@@ -175,8 +175,10 @@ export interface BackupRecord {
   readonly branch?: TimelineHistory | null;
   /** A digest of the WAL just before `to`. It shows whether a server is on this branch or on another with the same history. */
   readonly mark?: string | null;
-  /** MariaDB archive batch: the position of its last change that is logged as a statement. Absent if it has none. */
+  /** MariaDB archive batch: the position of its last statement whose replay may give different rows on any host. Absent if it has none. */
   readonly lastStatement?: number;
+  /** MariaDB archive batch: the position of its last statement that used the system time zone. Absent if it has none. */
+  readonly lastTimeZoneStatement?: number;
   /** MariaDB: the source's system time zone, as "ABBREVIATION:CHECKSUM". Absent in records that earlier releases wrote. */
   readonly systemTimeZone?: string;
   /** Base backup: the snapshot with the configuration files that were outside the data directory. */

@@ -1,10 +1,11 @@
 // Detects problems that show in a repository's records even though the stored data is intact. Pure.
 import type { BackupRecord } from "../../../core/backup.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
-import { latestBackupReach } from "./catalogue.ts";
+import { chooseEndOfCoverage, latestBackupReach } from "./catalogue.ts";
 import { branchResolver } from "../../../engines/backup/coverage.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
+import { zoneChecksum } from "../../../engines/mariadb/backup/system-time-zone.ts";
 
 export interface CatalogueProblem {
   readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY" | "BACKUP_NOT_PROVEN" | "BINLOG_HAS_STATEMENTS";
@@ -103,19 +104,33 @@ export function unreachableLogProblems(records: readonly BackupRecord[]): Catalo
   ];
 }
 
-/** Reports a problem if a restore to the latest point would replay changes that are logged as statements. */
+/** Reports a problem if a restore to the latest point would, on any host, replay statements that may give different rows. */
 export function statementChangeProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
-  if (records.every(({ lastStatement }) => lastStatement === undefined)) return [];
-  const backup = latestBackupReach(records)?.backup;
-  const hasStatements = records.some(
-    ({ cluster, lastStatement = 0 }) => cluster === backup?.cluster && lastStatement >= backup.to,
+  if (records.every((record) => (record.lastStatement ?? record.lastTimeZoneStatement) === undefined))
+    return [];
+  const latest = latestBackupReach(records);
+  if (latest === null) return [];
+  const { backup } = latest;
+  const hasAfterBackup = (field: "lastStatement" | "lastTimeZoneStatement") =>
+    records.some((record) => record.cluster === backup.cluster && (record[field] ?? 0) >= backup.to);
+  if (hasAfterBackup("lastStatement"))
+    return [
+      {
+        code: "BINLOG_HAS_STATEMENTS",
+        what: `since base backup ${backup.id}, changes were logged in statement format, so a restore may give different rows`,
+        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, or DDL that fills a column or rebuilds a table with a stored division",
+      },
+    ];
+  if (!hasAfterBackup("lastTimeZoneStatement")) return [];
+  const zones = [backup, ...chooseEndOfCoverage(records, latest).logs].map(({ systemTimeZone }) =>
+    systemTimeZone === undefined ? null : zoneChecksum(systemTimeZone),
   );
-  if (!hasStatements) return [];
+  if (zones.every((zone) => zone !== null && zone === zones[0])) return [];
   return [
     {
       code: "BINLOG_HAS_STATEMENTS",
-      what: `since base backup ${backup?.id}, changes were logged in statement format, so a restore may give different rows`,
-      next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, or an ALTER TABLE that fills a column",
+      what: `since base backup ${backup.id}, statements used the source's system time zone, which ${zones.includes(null) ? "was not recorded" : "has changed"}, so restored times may be shifted`,
+      next: "run 'outlast backup now'",
     },
   ];
 }

@@ -43,6 +43,7 @@ export function recordToLabels(
     "brought",
     "rows",
     "lastStatement",
+    "lastTimeZoneStatement",
     "systemTimeZone",
     "snapshot",
   ] as const;
@@ -93,6 +94,9 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
     branch,
     mark: fields.get("mark") ?? null,
     ...(fields.has("lastStatement") ? { lastStatement: Number(fields.get("lastStatement")) } : {}),
+    ...(fields.has("lastTimeZoneStatement")
+      ? { lastTimeZoneStatement: Number(fields.get("lastTimeZoneStatement")) }
+      : {}),
     ...(fields.has("systemTimeZone") ? { systemTimeZone: fields.get("systemTimeZone") ?? "" } : {}),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,

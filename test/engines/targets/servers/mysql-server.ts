@@ -22,6 +22,8 @@ export interface MysqlServer extends TargetServer {
   /** Runs SQL as root over the Unix socket. */
   sql(...texts: string[]): Promise<MysqlRows>;
   stop(): Promise<void>;
+  /** Stops the server if it runs, and starts it on the same data with the present environment. */
+  restart(): Promise<void>;
 }
 
 export const MYSQL_PASSWORD = "correct horse@battery/staple'\\";
@@ -142,14 +144,16 @@ export async function startMysqlServer(
     // From 11.4, a server without a certificate generates one.
     ...(settings.some((setting) => setting.startsWith("ssl-cert=")) ? [] : ["skip-ssl"]),
   ];
-  const server = await startProcess(
-    asUnprivilegedUser([
-      mariadbBinary(installed, "mariadbd"),
-      "--no-defaults",
-      ...[...options, ...SMALL_SERVER_OPTIONS, ...settings].map((one) => `--${one}`),
-    ]),
-    { stdio: ["ignore", log.fd, log.fd] },
-  );
+  const start = () =>
+    startProcess(
+      asUnprivilegedUser([
+        mariadbBinary(installed, "mariadbd"),
+        "--no-defaults",
+        ...[...options, ...SMALL_SERVER_OPTIONS, ...settings].map((one) => `--${one}`),
+      ]),
+      { stdio: ["ignore", log.fd, log.fd] },
+    );
+  let server = await start();
   await waitForMysql(socketFile);
   const sql: MysqlServer["sql"] = (...texts) => queryAsRoot(socketFile, texts);
   await sql("SET SESSION sql_mode='', autocommit=1, sql_log_bin=0", ...SHOP_STATEMENTS);
@@ -160,6 +164,11 @@ export async function startMysqlServer(
     socketFile,
     sql,
     stop,
+    async restart() {
+      await stop();
+      server = await start();
+      await waitForMysql(socketFile);
+    },
     url: (toHost, toPort) =>
       `mysql://app:${encodeURIComponent(MYSQL_PASSWORD)}@${toHost}:${toPort}/shop?ssl-mode=DISABLED`,
     contents: async () =>

@@ -81,7 +81,8 @@ export async function openActiveBinlogSpool(
     const seenMs = await observer.refresh(batchStart);
     clockOffsetMs = clockOffsetTo(seenMs);
     const since = new Date(seenMs).toISOString();
-    const record = await storeBinlogBatch(task, await describe(), { id, to: position, at, since }, lastBatch);
+    const end = { id, to: position, at, since };
+    const record = await storeBinlogBatch(task, await describe(), end, source, lastBatch);
     lastBatch = record;
     // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
     // this batch.

@@ -5,22 +5,62 @@ import type { BackupRecord } from "../../../../core/backup.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { fileSize, makeDirectory, removeTree } from "../../../../platform/runtime/files/files.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
+import type { MariadbBackupSource } from "../source.ts";
+import { type AlteredTables, lastAffectedStatement, trackAlteredTables } from "./altered-tables.ts";
 import { formatBinlogObservations, OBSERVATIONS_FILE } from "./observer.ts";
 import { archivedBinlogName, BINLOG_BATCH_DIRECTORY, decodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
-import { findStatementChanges } from "./statement-changes.ts";
+import { dependsOnSystemTimeZone, isStatementChange } from "./statement-changes.ts";
+import { statementsInRange } from "./statements.ts";
 import { type BinlogSpool, spooledFiles } from "./spool.ts";
 
 export const removeStagedBatch = (workDirectory: string): Promise<void> =>
   removeTree(join(workDirectory, "batch"));
 
-/** `previous` is the last batch of the same spool, whose part need not be searched again. */
+/** Returns the positions that the record needs for a status, as `BackupRecord` describes them, or 0. */
+async function findLastStatements(
+  { repository, workload, signal }: SpoolTask,
+  {
+    directory,
+    cluster,
+    from,
+    to,
+  }: Pick<BinlogSpool, "directory" | "cluster" | "from"> & { readonly to: number },
+  source: MariadbBackupSource | null,
+  previous: BackupRecord | null,
+) {
+  const overlaps = (record: BackupRecord) =>
+    record.kind === "log" &&
+    record.cluster === cluster &&
+    record.from <= from &&
+    from <= record.to &&
+    record.to <= to;
+  const searched = previous !== null && overlaps(previous) ? previous : null;
+  // This batch supersedes that of an earlier archiver, which saw the tables sooner after their statements.
+  const examined =
+    searched ?? (await repository.records(workload, signal)).filter(overlaps).sort((a, b) => b.to - a.to)[0];
+  let lastStatement = examined?.lastStatement ?? 0;
+  let lastTimeZoneStatement = searched?.lastTimeZoneStatement ?? 0;
+  const tables: AlteredTables = new Map();
+  for await (const statement of statementsInRange(directory, { from: searched?.to ?? from, to }, signal)) {
+    const { text, position } = statement;
+    if (isStatementChange(text)) lastStatement = Math.max(lastStatement, position);
+    if (dependsOnSystemTimeZone(statement)) lastTimeZoneStatement = position;
+    if (position >= (examined?.to ?? from)) trackAlteredTables(tables, statement);
+  }
+  lastStatement = Math.max(lastStatement, await lastAffectedStatement(tables, source, signal));
+  return { lastStatement, lastTimeZoneStatement };
+}
+
+/** `source` is null if no server can be asked. `previous` is the last batch of the same spool, whose part need not be searched again. */
 export async function storeBinlogBatch(
-  { repository, workload, directory: workDirectory, signal }: SpoolTask,
+  task: SpoolTask,
   { directory, cluster, version, mark, systemTimeZone, from, observations }: BinlogSpool,
   end: Pick<BackupRecord, "id" | "to" | "at" | "since">,
+  source: MariadbBackupSource | null,
   previous: BackupRecord | null = null,
 ): Promise<BackupRecord> {
+  const { repository, workload, directory: workDirectory, signal } = task;
   const startedMs = clock.nowMs();
   const lastFile = decodeBinlogPosition(end.to).file;
   await removeStagedBatch(workDirectory);
@@ -32,13 +72,8 @@ export async function storeBinlogBatch(
     bytes += (await fileSize(path)) ?? 0;
   }
   await writeFile(join(batchDirectory, OBSERVATIONS_FILE), formatBinlogObservations(observations));
-  const searched = previous !== null && previous.to >= from && previous.to <= end.to ? previous : null;
-  const changes = await findStatementChanges(
-    batchDirectory,
-    { from: searched?.to ?? from, to: end.to },
-    signal,
-  );
-  const lastStatement = changes?.lastPosition ?? searched?.lastStatement ?? 0;
+  const batch = { directory: batchDirectory, cluster, from, to: end.to };
+  const { lastStatement, lastTimeZoneStatement } = await findLastStatements(task, batch, source, previous);
   const { snapshot } = await repository.storeDirectory(batchDirectory, { id: end.id }, signal);
   const record: BackupRecord = {
     ...end,
@@ -59,6 +94,7 @@ export async function storeBinlogBatch(
     mark,
     ...(systemTimeZone === undefined ? {} : { systemTimeZone }),
     ...(lastStatement > from ? { lastStatement } : {}),
+    ...(lastTimeZoneStatement > from ? { lastTimeZoneStatement } : {}),
   };
   await repository.storeRecord(record, signal);
   return record;

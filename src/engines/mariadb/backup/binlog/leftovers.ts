@@ -37,7 +37,9 @@ export async function archiveLeftoverBinlog(
     // The work directory may last have served another database or repository.
     if (records.length === 0) continue;
     const obstacle = spool.problem ?? (source?.hasLeft(spool) ? SERVER_CHANGED : null);
-    const problem = await archiveSpool(task, spool, records, obstacle);
+    // Another server's tables say nothing about this binlog.
+    const writer = source?.dataCreatedSecond === spool.mark ? source : null;
+    const problem = await archiveSpool(task, spool, records, obstacle, writer);
     await removeStagedBatch(task.directory);
     if (problem === null) await removeSpool(directory);
     else if (problem !== spool.problem) {
@@ -58,6 +60,7 @@ async function archiveSpool(
   spool: BinlogSpool,
   records: readonly BackupRecord[],
   obstacle: string | null,
+  source: MariadbBackupSource | null,
 ): Promise<string | null> {
   const files = (await spooledFiles(spool.directory)).filter(
     ({ file }) => file >= decodeBinlogPosition(spool.from).file,
@@ -101,6 +104,7 @@ async function archiveSpool(
       at,
       since: new Date(sinceMs).toISOString(),
     },
+    source,
   );
   task.progress(`archived the binlog left in ${task.directory}, up to ${at}`);
   return problem;

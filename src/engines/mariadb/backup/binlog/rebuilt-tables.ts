@@ -1,4 +1,4 @@
-// Finds the tables that a statement may rebuild, which computes their stored generated columns again. Pure.
+// Finds the tables that a statement may rebuild, which computes their stored generated columns again, and those that it renames. Pure.
 import { unquoteToken } from "../../sql-tokens.ts";
 
 export interface NamedTable {
@@ -9,6 +9,13 @@ export interface NamedTable {
 const REBUILD =
   /^(?:(?:ALTER|OPTIMIZE|REPAIR) (?:ONLINE |IGNORE )*TABLES?|DROP INDEX|CREATE (?:OR REPLACE )?(?:\w+ )?INDEX)\b/;
 
+function tableAt(tokens: readonly string[], index: number, database: string): NamedTable {
+  const [first, dot, second] = tokens.slice(index, index + 3);
+  return dot === "."
+    ? { database: unquoteToken(first), table: unquoteToken(second) }
+    : { database, table: unquoteToken(first) };
+}
+
 /** `tokens` is the whole statement as written, and `database` the session's default. */
 export function rebuiltTables(tokens: readonly string[], database: string): NamedTable[] {
   const upper = tokens.map((token) => token.toUpperCase());
@@ -18,13 +25,26 @@ export function rebuiltTables(tokens: readonly string[], database: string): Name
   for (const word of ["IF", "EXISTS", "."]) if (upper[index] === word) index += 1;
   const tables: NamedTable[] = [];
   do {
-    const [first, dot, second] = tokens.slice(index, index + 3);
-    tables.push(
-      dot === "."
-        ? { database: unquoteToken(first), table: unquoteToken(second) }
-        : { database, table: unquoteToken(first) },
-    );
-    index += dot === "." ? 4 : 2;
+    tables.push(tableAt(tokens, index, database));
+    index += tokens[index + 1] === "." ? 4 : 2;
   } while (tokens[index - 1] === ",");
   return tables;
+}
+
+/** Returns the renamings of RENAME TABLE or ALTER TABLE in their order. The parameters are those of `rebuiltTables`. */
+export function renamedTables(
+  tokens: readonly string[],
+  database: string,
+): { readonly from: NamedTable; readonly to: NamedTable }[] {
+  const upper = tokens.map((token) => token.toUpperCase());
+  const at = (index: number) => tableAt(tokens, index, database);
+  const [altered] = rebuiltTables(tokens, database);
+  const isRenameTable = upper[0] === "RENAME" && upper[1] !== "USER";
+  return upper.flatMap((word, index) => {
+    if (isRenameTable && word === "TO")
+      return { from: at(index - (tokens[index - 2] === "." ? 3 : 1)), to: at(index + 1) };
+    const next = upper[index + 1] ?? "";
+    if (altered === undefined || word !== "RENAME" || /^(?:COLUMN|INDEX|KEY)$/.test(next)) return [];
+    return { from: altered, to: at(index + (/^(?:TO|AS|=)$/.test(next) ? 2 : 1)) };
+  });
 }

@@ -7,7 +7,7 @@ import {
   isRepeatableAlterTable,
   redefinedAutoIncrementColumn,
 } from "./repeatable-alter-table.ts";
-import { statementsInRange } from "./statements.ts";
+import { type StatementEvent, statementsInRange } from "./statements.ts";
 
 /** The quotation marks with backslash escapes: by default, with ANSI_QUOTES, and with NO_BACKSLASH_ESCAPES. */
 const QUOTING_MODES = [`'"`, "'", ""] as const;
@@ -16,6 +16,9 @@ const HEAD_TOKENS = 6;
 const CHANGE = /^(?:ANALYZE (?:FORMAT = \S+ )?)?(?:INSERT|REPLACE|UPDATE|DELETE|LOAD|SELECT|WITH|DO|CALL)\b/;
 const CREATE_TABLE = /^CREATE (?:OR REPLACE )?(?:TEMPORARY )?TABLE\b/;
 const ALTER_TABLE = /^ALTER (?:ONLINE |IGNORE )*TABLE\b/;
+const DDL = /^(?:ALTER|CREATE|DROP|RENAME|OPTIMIZE|REPAIR)\b/;
+/** These change no times. They name the zone if the statement behind their row events used it, or if they collect statistics on a TIMESTAMP. */
+const WITHOUT_TIMES = /^(?:BEGIN|COMMIT|ROLLBACK|SAVEPOINT|XA|ANALYZE TABLES?)\b/;
 
 /** Returns the first tokens as written, without any SET STATEMENT … FOR before them. */
 function statementTokens(text: string, quoting: string, countMax = Number.POSITIVE_INFINITY): string[] {
@@ -71,10 +74,15 @@ export function autoIncrementTarget(text: string): AutoIncrementTarget | null {
   );
 }
 
+/** Whether the statement may define, rename or rebuild a table. */
+export const isTableDdl = (text: string): boolean => DDL.test(statementHead(text));
+
+export const dependsOnSystemTimeZone = ({ text, usesSystemTimeZone }: StatementEvent): boolean =>
+  usesSystemTimeZone && !WITHOUT_TIMES.test(statementHead(text));
+
 export interface StatementChanges {
   readonly count: number;
   readonly firstGtid: string;
-  readonly lastPosition: number;
 }
 
 /** `directory` has the files under their archived names. Returns null if the range has none. */
@@ -83,12 +91,11 @@ export async function findStatementChanges(
   range: { readonly from: number; readonly to: number },
   signal: AbortSignal,
 ): Promise<StatementChanges | null> {
-  let [count, firstGtid, lastPosition] = [0, "", 0];
-  for await (const { text, gtid, position } of statementsInRange(directory, range, signal)) {
+  let [count, firstGtid] = [0, ""];
+  for await (const { text, gtid } of statementsInRange(directory, range, signal)) {
     if (!isStatementChange(text)) continue;
     count += 1;
     firstGtid ||= gtidText(gtid);
-    lastPosition = position;
   }
-  return count === 0 ? null : { count, firstGtid, lastPosition };
+  return count === 0 ? null : { count, firstGtid };
 }

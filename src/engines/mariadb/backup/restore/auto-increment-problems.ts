@@ -4,6 +4,7 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import { gtidText } from "../../replication/gtid.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
+import { hasDefinedRowOrder } from "../binlog/altered-tables.ts";
 import { autoIncrementTarget } from "../binlog/statement-changes.ts";
 import { errorNumberOf, type IsolatedMariadb } from "../isolated-server.ts";
 import type { StatementCheck } from "./replay.ts";
@@ -16,8 +17,7 @@ async function mayNumberDifferently(
 ): Promise<boolean> {
   try {
     const definition = String((await query(`SHOW CREATE TABLE ${table}`))[0]?.["Create Table"]);
-    // InnoDB copies the rows in the order of the primary key.
-    if (/^ {2}PRIMARY KEY /m.test(definition) && /^\) ENGINE=InnoDB/m.test(definition)) return false;
+    if (hasDefinedRowOrder(definition)) return false;
     const columns = await query(`SHOW COLUMNS FROM ${table}`);
     const existing = columns.find(({ Field }) => String(Field).toUpperCase() === column);
     // IF EXISTS skips a missing column, but a name that is not ASCII may be in another character set.

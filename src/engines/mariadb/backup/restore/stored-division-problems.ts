@@ -6,11 +6,9 @@ import { unquoteToken } from "../../sql-tokens.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { listStoredDivisions } from "../base/stored-divisions.ts";
 import { type NamedTable, rebuiltTables } from "../binlog/rebuilt-tables.ts";
-import { readingsOf, statementHead } from "../binlog/statement-changes.ts";
+import { isTableDdl, readingsOf } from "../binlog/statement-changes.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import type { StatementCheck } from "./replay.ts";
-
-const DDL = /^(?:ALTER|CREATE|DROP|RENAME|OPTIMIZE|REPAIR)\b/;
 
 interface DividingTable extends NamedTable {
   readonly ignoresCase: boolean;
@@ -35,7 +33,7 @@ export function storedDivisionCheck(server: IsolatedMariadb): StatementCheck {
   const reported = new Set<string>();
   const quoted = ({ database, table }: NamedTable) => [database, table].map(quoteMariadbIdentifier).join(".");
   return async ({ database, text, isUtf8, gtid }, pause) => {
-    if (!DDL.test(statementHead(text))) return [];
+    if (!isTableDdl(text)) return [];
     const readings = readingsOf(text);
     const targets = readings.flatMap((tokens) => rebuiltTables(tokens, database));
     const isName = (written: string, each: DividingTable, part: keyof NamedTable) =>

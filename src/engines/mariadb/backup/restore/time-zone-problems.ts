@@ -4,13 +4,10 @@ import { type Problem, unverified } from "../../../../core/problem.ts";
 import { formatPlural } from "../../../../core/text/quantities.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { gtidText } from "../../replication/gtid.ts";
-import { statementHead } from "../binlog/statement-changes.ts";
+import { dependsOnSystemTimeZone } from "../binlog/statement-changes.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import { readSystemTimeZone, zoneAbbreviation, zoneChecksum } from "../system-time-zone.ts";
 import type { StatementCheck } from "./replay.ts";
-
-/** These change no times. They name the zone if the statement behind their row events used it, or if they collect statistics on a TIMESTAMP. */
-const WITHOUT_TIMES = /^(?:BEGIN|COMMIT|ROLLBACK|SAVEPOINT|XA|ANALYZE TABLES?)\b/;
 
 /** `recorded` has the source's zone at the base backup and at each batch. Returns null if all are like `local`. */
 function zoneMismatch(recorded: readonly (string | undefined)[], local: string) {
@@ -40,10 +37,10 @@ export function timeZoneCheck(
 ): { readonly check: StatementCheck; problems(): Promise<Problem[]> } {
   let [count, firstGtid] = [0, ""];
   return {
-    async check({ text, gtid, usesSystemTimeZone }) {
-      if (usesSystemTimeZone && !WITHOUT_TIMES.test(statementHead(text))) {
+    async check(statement) {
+      if (dependsOnSystemTimeZone(statement)) {
         count += 1;
-        firstGtid ||= gtidText(gtid);
+        firstGtid ||= gtidText(statement.gtid);
       }
       return [];
     },

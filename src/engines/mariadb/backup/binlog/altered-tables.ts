@@ -1,0 +1,105 @@
+// Finds the statements of a batch that a restore may report because of their table's definition (restore/auto-increment-problems.ts,
+// restore/stored-division-problems.ts). The archiver sees only the table as it is now, and counts one that it cannot examine as affected.
+import { once } from "node:events";
+import { OutlastError } from "../../../../core/outcome.ts";
+import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
+import { sqlTokens } from "../../sql-tokens.ts";
+import { closeMysqlConnection } from "../../target/connect.ts";
+import { quoteMariadbIdentifier } from "../base/column-values.ts";
+import { listStoredDivisions, type StoredDivision } from "../base/stored-divisions.ts";
+import { boundedQuery } from "../bounded-query.ts";
+import type { MariadbRowQuery } from "../rows/tables.ts";
+import type { MariadbBackupSource } from "../source.ts";
+import { type NamedTable, rebuiltTables, renamedTables } from "./rebuilt-tables.ts";
+import { autoIncrementTarget, isTableDdl, readingsOf } from "./statement-changes.ts";
+import type { BinlogStatement } from "./statements.ts";
+
+/** For connecting and all queries of one batch together. */
+const EXAMINE_TIMEOUT_MS = 5_000;
+/** The server's sql_mode could hide the engine in SHOW CREATE TABLE. */
+const SESSION = "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, lock_wait_timeout = 5";
+
+/** By quoted name, the positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
+export type AlteredTables = Map<string, { readonly lastRebuild: number; readonly lastAutoIncrement: number }>;
+
+const quoted = ({ database, table }: NamedTable) => [database, table].map(quoteMariadbIdentifier).join(".");
+
+/** InnoDB copies the rows in the order of the primary key. `definition` is from SHOW CREATE TABLE. */
+export const hasDefinedRowOrder = (definition: string): boolean =>
+  /^ {2}PRIMARY KEY /m.test(definition) && /^\) ENGINE=InnoDB/m.test(definition);
+
+/** Call it for each statement in order. It follows a table to its new name. */
+export function trackAlteredTables(
+  tables: AlteredTables,
+  { database, text, position }: BinlogStatement & { readonly position: number },
+): void {
+  if (!isTableDdl(text)) return;
+  const readings = readingsOf(text);
+  const givesAutoIncrement = autoIncrementTarget(text) !== null;
+  for (const name of readings.flatMap((tokens) => rebuiltTables(tokens, database)).map(quoted))
+    tables.set(name, {
+      lastRebuild: position,
+      lastAutoIncrement: givesAutoIncrement ? position : (tables.get(name)?.lastAutoIncrement ?? 0),
+    });
+  for (const { from, to } of renamedTables(readings[0] ?? [], database)) {
+    const positions = tables.get(quoted(from));
+    // If the new name is tracked, its table was dropped. The old name then stays, and counts as a table that is gone.
+    if (positions === undefined || tables.has(quoted(to))) continue;
+    tables.delete(quoted(from));
+    tables.set(quoted(to), positions);
+  }
+}
+
+/** Removes each table from `unexamined` once `report` has the positions of its affected statements. */
+async function examineTables(
+  unexamined: AlteredTables,
+  query: MariadbRowQuery,
+  report: (position: number) => void,
+): Promise<void> {
+  await query(SESSION);
+  let divisions: readonly StoredDivision[] | null = null;
+  // The newest come first, because the result is at least the position of the first table that fails.
+  for (const [name, positions] of [...unexamined].sort(([, a], [, b]) => b.lastRebuild - a.lastRebuild)) {
+    const definition = String((await query(`SHOW CREATE TABLE ${name}`))[0]?.["Create Table"]);
+    if (!hasDefinedRowOrder(definition)) report(positions.lastAutoIncrement);
+    // The list opens every table of the server, so it is read only if the definition leaves a doubt.
+    const tokens = sqlTokens(definition);
+    if (tokens.includes("STORED") && tokens.includes("/")) {
+      divisions ??= await listStoredDivisions(query);
+      if (divisions.some((each) => quoted(each).toLowerCase() === name.toLowerCase()))
+        report(positions.lastRebuild);
+    }
+    unexamined.delete(name);
+  }
+}
+
+/** Returns the position of the last statement that may be affected, or 0. `source` is null if no server can be asked. */
+export async function lastAffectedStatement(
+  tables: AlteredTables,
+  source: Pick<MariadbBackupSource, "connect" | "displayName"> | null,
+  signal: AbortSignal,
+): Promise<number> {
+  const unexamined = new Map(tables);
+  let last = 0;
+  const report = (position: number) => {
+    last = Math.max(last, position);
+  };
+  if (tables.size > 0 && source !== null)
+    await withTimeout(EXAMINE_TIMEOUT_MS, signal, async (bounded) => {
+      // A timeout closes the connection, so this is not the one that holds the archiver's lock.
+      const examine = async () => {
+        const client = await source.connect();
+        using _closed = { [Symbol.dispose]: () => closeMysqlConnection(client) };
+        await examineTables(
+          unexamined,
+          boundedQuery(client, null, bounded, source.displayName).query,
+          report,
+        );
+      };
+      await Promise.race([examine(), once(bounded, "abort")]).catch((cause: unknown) => {
+        if (!(cause instanceof OutlastError)) throw cause;
+      });
+    });
+  for (const { lastRebuild } of unexamined.values()) report(lastRebuild);
+  return last;
+}

@@ -1,0 +1,147 @@
+// Tests that the status reports the DDL for which a restore exits with 5 on any host, and no ordinary migration.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { BackupRecord } from "../../../../src/core/backup.ts";
+import { lastAffectedStatement } from "../../../../src/engines/mariadb/backup/binlog/altered-tables.ts";
+import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { statementChangeProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
+import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
+import { leaveSpool, order, rig, signal, startServer } from "./spool-rig.ts";
+
+const DIVIDING = "(n int PRIMARY KEY, x char(60) AS (n / 7) STORED)";
+const USING_ZONE = "ALTER TABLE shop.orders ADD placed datetime DEFAULT now()";
+
+const isReported = (records: readonly BackupRecord[]) => statementChangeProblems(records).length > 0;
+
+async function assertStatusAndRestore(workload: string, isExpected: boolean) {
+  const records = await rig.records(workload);
+  const choice = chooseBackup(records, { kind: "latest" });
+  assert.ok("backup" in choice);
+  const { problems = [] } = await rig.restore(choice);
+  assert.deepEqual(
+    { status: isReported(records), restore: problems.some(({ code }) => code === "BINLOG_HAS_STATEMENTS") },
+    { status: isExpected, restore: isExpected },
+  );
+}
+
+/** Runs a new archiver for one batch. */
+async function archiveOnce(server: MysqlServer, workload: string) {
+  await using archiver = await rig.follow(server, workload);
+  await archiver.archiveBatch();
+}
+
+/** Servers inherit TZ, which then is their system time zone. */
+async function restartIn(zone: string, server: MysqlServer) {
+  process.env["TZ"] = zone;
+  await server.restart();
+}
+
+async function startBackedUpServer(workload: string) {
+  process.env["TZ"] = "UTC";
+  const server = await startServer();
+  await archiveOnce(server, workload);
+  await rig.take(server, workload);
+  return server;
+}
+
+const AFFECTED = {
+  "AUTO_INCREMENT in a table without a primary key": [
+    "CREATE TABLE t (id int, KEY (id))",
+    "INSERT INTO t VALUES (NULL)",
+    "ALTER TABLE t MODIFY id int AUTO_INCREMENT",
+  ],
+  "a rebuilt stored division": [
+    `CREATE TABLE t ${DIVIDING}`,
+    "CREATE INDEX i ON t (x)",
+    "RENAME TABLE t TO u",
+    "CREATE TABLE t (n int)",
+  ],
+  "a rebuilt table that is gone": [`CREATE TABLE t ${DIVIDING}`, "OPTIMIZE TABLE t", "DROP TABLE t"],
+};
+
+for (const [index, [name, statements]] of Object.entries(AFFECTED).entries())
+  test(`the status reports ${name} until a base backup follows`, async () => {
+    const workload = `affected-${index}`;
+    await using server = await startBackedUpServer(workload);
+    await server.sql("USE shop", ...statements);
+    await archiveOnce(server, workload);
+    await assertStatusAndRestore(workload, true);
+    // The next batch supersedes that one, and its archiver finds a harmless table.
+    await server.sql("USE shop", "CREATE OR REPLACE TABLE t (id int PRIMARY KEY)", "DROP TABLE IF EXISTS u");
+    await archiveOnce(server, workload);
+    const records = await rig.records(workload);
+    const end = Math.max(...records.map(({ to }) => to));
+    assert.ok(isReported(records.filter(({ kind, to }) => kind === "whole" || to === end)));
+    await rig.take(server, workload);
+    assert.ok(!isReported(await rig.records(workload)));
+  });
+
+test("ordinary migrations are not reported, nor later when their tables are gone", async () => {
+  await using server = await startBackedUpServer("ordinary");
+  await server.sql(
+    "USE shop",
+    `CREATE TABLE untouched ${DIVIDING}`,
+    "CREATE TABLE a (id int PRIMARY KEY, v int AS (id / 2) VIRTUAL, s int AS (id + 1) STORED)",
+    "CREATE INDEX i ON a (s)",
+    "CREATE TABLE b (id int PRIMARY KEY, n int)",
+    "ALTER TABLE b MODIFY id bigint AUTO_INCREMENT, RENAME COLUMN n TO m",
+    "ALTER TABLE b RENAME TO `c c`",
+    "RENAME TABLE a TO old, shop.`c c` TO shop.a",
+    "CREATE TABLE keyless (n int)",
+    "ALTER TABLE keyless ADD m int",
+    USING_ZONE,
+  );
+  await archiveOnce(server, "ordinary");
+  await server.sql("DROP TABLE shop.a, shop.old");
+  await archiveOnce(server, "ordinary");
+  await assertStatusAndRestore("ordinary", false);
+});
+
+test("a source that cannot be asked makes the status report the statement, and archiving continues", async () => {
+  await using server = await startServer();
+  const { task } = await leaveSpool(server, "left", () => server.sql("ALTER TABLE shop.orders FORCE"));
+  await driver.archiveSpool(task);
+  assert.ok(isReported(await rig.records("left")));
+
+  await using archiver = await rig.follow(server, "refused");
+  await archiver.archiveBatch();
+  await rig.take(server, "refused");
+  await server.sql(
+    "ALTER TABLE shop.orders FORCE",
+    "SET sql_log_bin = 0",
+    "REVOKE SELECT, SHOW VIEW, TRIGGER ON *.* FROM backup",
+  );
+  await archiver.archiveBatch();
+  await server.sql(order(2));
+  assert.notEqual(await archiver.archiveBatch(), "not-contiguous");
+  assert.ok(isReported(await rig.records("refused")));
+});
+
+test("a source that never answers delays a batch for a limited time", { timeout: 20_000 }, async () => {
+  const tables = new Map([["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0 }]]);
+  const frozen = { displayName: "frozen", connect: () => Promise.withResolvers<never>().promise };
+  assert.equal(await lastAffectedStatement(tables, frozen, signal), 7);
+});
+
+test("a system time zone that has changed or is unknown is reported once a statement has used it", async () => {
+  await using server = await startBackedUpServer("moved");
+  await restartIn("Asia/Tokyo", server);
+  await server.sql(order(2));
+  await archiveOnce(server, "moved");
+  assert.ok(!isReported(await rig.records("moved")));
+  await server.sql(USING_ZONE);
+  await archiveOnce(server, "moved");
+  await assertStatusAndRestore("moved", true);
+
+  await rig.take(server, "moved");
+  await server.sql("ALTER TABLE shop.orders ADD paid datetime DEFAULT now()");
+  await archiveOnce(server, "moved");
+  const records = await rig.records("moved");
+  assert.ok(!isReported(records));
+  const unrecorded = records.map((record) => {
+    const { systemTimeZone: _, ...rest } = record;
+    return rest;
+  });
+  assert.ok(isReported(unrecorded));
+});
