@@ -181,6 +181,8 @@ export interface BackupRecord {
   readonly lastTimeZoneStatement?: number;
   /** MariaDB: the source's system time zone, as "ABBREVIATION:CHECKSUM". Absent in records that earlier releases wrote. */
   readonly systemTimeZone?: string;
+  /** MariaDB archive batch: the Unix time at which the server run of `systemTimeZone` began. Absent if the batch ends in that run. */
+  readonly serverStartSecond?: number;
   /** Base backup: the snapshot with the configuration files that were outside the data directory. */
   readonly config?: string | null;
   /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */

@@ -118,7 +118,7 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
       {
         code: "BINLOG_HAS_STATEMENTS",
         what: `since base backup ${backup.id}, changes were logged in statement format, so a restore may give different rows`,
-        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, or DDL that fills a column or rebuilds a table with a stored division",
+        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column or rebuilds a table with a stored division, or server restarts while no archiver ran",
       },
     ];
   if (!hasAfterBackup("lastTimeZoneStatement")) return [];

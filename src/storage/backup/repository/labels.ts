@@ -45,6 +45,7 @@ export function recordToLabels(
     "lastStatement",
     "lastTimeZoneStatement",
     "systemTimeZone",
+    "serverStartSecond",
     "snapshot",
   ] as const;
   return [
@@ -98,6 +99,9 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
       ? { lastTimeZoneStatement: Number(fields.get("lastTimeZoneStatement")) }
       : {}),
     ...(fields.has("systemTimeZone") ? { systemTimeZone: fields.get("systemTimeZone") ?? "" } : {}),
+    ...(fields.has("serverStartSecond")
+      ? { serverStartSecond: Number(fields.get("serverStartSecond")) }
+      : {}),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,

@@ -1,5 +1,6 @@
 // Tests that the status reports the DDL for which a restore exits with 5 on any host, and no ordinary migration.
 import assert from "node:assert/strict";
+import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
 import { lastAffectedStatement } from "../../../../src/engines/mariadb/backup/binlog/altered-tables.ts";
@@ -7,7 +8,15 @@ import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/b
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { statementChangeProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
 import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
-import { leaveSpool, order, rig, signal, startServer } from "./spool-rig.ts";
+import {
+  leaveSpool,
+  order,
+  rig,
+  signal,
+  startNextArchiver,
+  startServer,
+  untilReceived,
+} from "./spool-rig.ts";
 
 const DIVIDING = "(n int PRIMARY KEY, x char(60) AS (n / 7) STORED)";
 const USING_ZONE = "ALTER TABLE shop.orders ADD placed datetime DEFAULT now()";
@@ -144,4 +153,53 @@ test("a system time zone that has changed or is unknown is reported once a state
     return rest;
   });
   assert.ok(isReported(unrecorded));
+});
+
+test("a statement is reported if nobody observed the zone of its server run", async () => {
+  await using server = await startBackedUpServer("unobserved");
+  await restartIn("Asia/Tokyo", server);
+  await server.sql("FLUSH BINARY LOGS", USING_ZONE);
+  await restartIn("UTC", server);
+  await archiveOnce(server, "unobserved");
+  // This archiver receives the first file of the present run again.
+  await server.sql("INSERT INTO shop.orders (id) VALUES (2)");
+  await archiveOnce(server, "unobserved");
+  await assertStatusAndRestore("unobserved", true);
+});
+
+test("restarts are not reported if every statement ran in an observed server run", async () => {
+  await using server = await startBackedUpServer("observed");
+  const useZone = (column: string) => server.sql(USING_ZONE.replace("placed", column), "FLUSH BINARY LOGS");
+  await useZone("a");
+  await server.restart();
+  await useZone("b");
+  const task = { ...rig.task(server, "observed"), directory: await rig.newDirectory() };
+  {
+    // This archiver ends before its first batch, so only its spool describes this run.
+    await using _archiver = await startNextArchiver(task);
+    await untilReceived(server, task.directory);
+  }
+  await server.restart();
+  await server.sql("INSERT INTO shop.orders (id) VALUES (2)");
+  await server.restart();
+  await useZone("c");
+  await using archiver = await startNextArchiver(task);
+  await archiver.archiveBatch();
+  await assertStatusAndRestore("observed", false);
+});
+
+test("a spool that ends before the server run of its archiver does not vouch for the earlier run", async () => {
+  await using server = await startBackedUpServer("backlog");
+  await restartIn("Asia/Tokyo", server);
+  // The start of a run is known to the second.
+  await server.sql(USING_ZONE, "DO SLEEP(1)");
+  await restartIn("UTC", server);
+  const task = { ...rig.task(server, "backlog"), directory: await rig.newDirectory() };
+  {
+    await using _archiver = await startNextArchiver(task);
+    await rm(await untilReceived(server, task.directory));
+  }
+  await driver.archiveSpool(task);
+  await archiveOnce(server, "backlog");
+  await assertStatusAndRestore("backlog", true);
 });

@@ -13,6 +13,7 @@ import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { trimSpoolToBatch } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
+import { readServerStartSecond } from "./server-runs.ts";
 import {
   type BinlogSpool,
   createSpoolDirectory,
@@ -42,6 +43,7 @@ export async function openActiveBinlogSpool(
   const { repository, workload, directory: workDirectory, signal, progress } = task;
   // The zone changes with a restart of the server, which ends this archiver.
   const systemTimeZone = await readSystemTimeZone(source.query);
+  const serverStartSecond = await readServerStartSecond(source.query);
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   const { cluster } = origin;
   let batchStart = originStartPosition(origin);
@@ -61,6 +63,7 @@ export async function openActiveBinlogSpool(
       version: source.version,
       mark: source.dataCreatedSecond,
       systemTimeZone,
+      serverStartSecond,
       from: batchStart,
       clockOffsetMs,
       observations: [...observer.observations],

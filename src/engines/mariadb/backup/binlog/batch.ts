@@ -10,6 +10,7 @@ import { type AlteredTables, lastAffectedStatement, trackAlteredTables } from ".
 import { formatBinlogObservations, OBSERVATIONS_FILE } from "./observer.ts";
 import { archivedBinlogName, BINLOG_BATCH_DIRECTORY, decodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
+import { unobservedBinlogFiles } from "./server-runs.ts";
 import { dependsOnSystemTimeZone, isStatementChange } from "./statement-changes.ts";
 import { statementsInRange } from "./statements.ts";
 import { type BinlogSpool, spooledFiles } from "./spool.ts";
@@ -20,15 +21,13 @@ export const removeStagedBatch = (workDirectory: string): Promise<void> =>
 /** Returns the positions that the record needs for a status, as `BackupRecord` describes them, or 0. */
 async function findLastStatements(
   { repository, workload, signal }: SpoolTask,
-  {
-    directory,
-    cluster,
-    from,
-    to,
-  }: Pick<BinlogSpool, "directory" | "cluster" | "from"> & { readonly to: number },
+  batch: Pick<BackupRecord, "cluster" | "from" | "to" | "line" | "serverStartSecond"> & {
+    readonly directory: string;
+  },
   source: MariadbBackupSource | null,
   previous: BackupRecord | null,
 ) {
+  const { directory, cluster, from, to } = batch;
   const overlaps = (record: BackupRecord) =>
     record.kind === "log" &&
     record.cluster === cluster &&
@@ -41,11 +40,18 @@ async function findLastStatements(
     searched ?? (await repository.records(workload, signal)).filter(overlaps).sort((a, b) => b.to - a.to)[0];
   let lastStatement = examined?.lastStatement ?? 0;
   let lastTimeZoneStatement = searched?.lastTimeZoneStatement ?? 0;
+  const unobserved = await unobservedBinlogFiles(directory, batch, [batch]);
+  // The next batch has the rest of this run, and cannot tell that nobody observed it.
+  if (unobserved.has(decodeBinlogPosition(to).file)) lastStatement = to;
   const tables: AlteredTables = new Map();
   for await (const statement of statementsInRange(directory, { from: searched?.to ?? from, to }, signal)) {
     const { text, position } = statement;
     if (isStatementChange(text)) lastStatement = Math.max(lastStatement, position);
-    if (dependsOnSystemTimeZone(statement)) lastTimeZoneStatement = position;
+    if (dependsOnSystemTimeZone(statement)) {
+      lastTimeZoneStatement = position;
+      if (unobserved.has(decodeBinlogPosition(position).file))
+        lastStatement = Math.max(lastStatement, position);
+    }
     if (position >= (examined?.to ?? from)) trackAlteredTables(tables, statement);
   }
   lastStatement = Math.max(lastStatement, await lastAffectedStatement(tables, source, signal));
@@ -55,7 +61,16 @@ async function findLastStatements(
 /** `source` is null if no server can be asked. `previous` is the last batch of the same spool, whose part need not be searched again. */
 export async function storeBinlogBatch(
   task: SpoolTask,
-  { directory, cluster, version, mark, systemTimeZone, from, observations }: BinlogSpool,
+  {
+    directory,
+    cluster,
+    version,
+    mark,
+    systemTimeZone,
+    serverStartSecond = 0,
+    from,
+    observations,
+  }: BinlogSpool,
   end: Pick<BackupRecord, "id" | "to" | "at" | "since">,
   source: MariadbBackupSource | null,
   previous: BackupRecord | null = null,
@@ -72,7 +87,8 @@ export async function storeBinlogBatch(
     bytes += (await fileSize(path)) ?? 0;
   }
   await writeFile(join(batchDirectory, OBSERVATIONS_FILE), formatBinlogObservations(observations));
-  const batch = { directory: batchDirectory, cluster, from, to: end.to };
+  const line = await binlogCreationSecond(join(batchDirectory, archivedBinlogName(lastFile)));
+  const batch = { directory: batchDirectory, cluster, from, to: end.to, line, serverStartSecond };
   const { lastStatement, lastTimeZoneStatement } = await findLastStatements(task, batch, source, previous);
   const { snapshot } = await repository.storeDirectory(batchDirectory, { id: end.id }, signal);
   const record: BackupRecord = {
@@ -82,7 +98,7 @@ export async function storeBinlogBatch(
     engine: "mariadb",
     version,
     cluster,
-    line: await binlogCreationSecond(join(batchDirectory, archivedBinlogName(lastFile))),
+    line,
     from,
     bytes,
     tookMs: Math.round(clock.nowMs() - startedMs),
@@ -93,6 +109,7 @@ export async function storeBinlogBatch(
     file: OBSERVATIONS_FILE,
     mark,
     ...(systemTimeZone === undefined ? {} : { systemTimeZone }),
+    ...(line < serverStartSecond ? { serverStartSecond } : {}),
     ...(lastStatement > from ? { lastStatement } : {}),
     ...(lastTimeZoneStatement > from ? { lastTimeZoneStatement } : {}),
   };

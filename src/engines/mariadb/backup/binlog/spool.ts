@@ -28,6 +28,8 @@ const descriptionSchema = z.object({
   mark: z.string(),
   /** See `BackupRecord.systemTimeZone`. */
   systemTimeZone: z.string().optional(),
+  /** See `BackupRecord.serverStartSecond`. */
+  serverStartSecond: z.number().optional(),
   /** The start of the next batch. */
   from: z.number(),
   /** The server's clock minus this host's. */

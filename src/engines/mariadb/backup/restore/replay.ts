@@ -66,7 +66,10 @@ export async function replayBinlogUntil(
 }
 
 /** Sees every statement in order. After `pause`, the server has replayed everything before the statement's transaction. */
-export type StatementCheck = (statement: StatementEvent, pause: () => Promise<void>) => Promise<Problem[]>;
+export type StatementCheck = (
+  statement: StatementEvent & { readonly position: number },
+  pause: () => Promise<void>,
+) => Promise<Problem[]>;
 
 /** Replays the range and returns what the checks report. */
 export async function replayBinlogWithChecks(

@@ -4,10 +4,18 @@ import { type Problem, unverified } from "../../../../core/problem.ts";
 import { formatPlural } from "../../../../core/text/quantities.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { gtidText } from "../../replication/gtid.ts";
+import { decodeBinlogPosition } from "../binlog/position.ts";
+import { unobservedBinlogFiles } from "../binlog/server-runs.ts";
 import { dependsOnSystemTimeZone } from "../binlog/statement-changes.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import { readSystemTimeZone, zoneAbbreviation, zoneChecksum } from "../system-time-zone.ts";
 import type { StatementCheck } from "./replay.ts";
+
+const CHECK_TIMES = "read those statements with mariadb-binlog and check the times in their tables";
+const UNOBSERVED = {
+  why: "which is unknown for a server run that no base backup or archiver observed",
+  next: `if the source has never had another zone, the times are correct; otherwise ${CHECK_TIMES}`,
+};
 
 /** `recorded` has the source's zone at the base backup and at each batch. Returns null if all are like `local`. */
 function zoneMismatch(recorded: readonly (string | undefined)[], local: string) {
@@ -21,7 +29,7 @@ function zoneMismatch(recorded: readonly (string | undefined)[], local: string) 
   if (new Set(known.map(zoneChecksum)).size > 1)
     return {
       why: "which has changed since the base backup",
-      next: "read those statements with mariadb-binlog and check the times in their tables",
+      next: CHECK_TIMES,
     };
   if (zoneChecksum(source) === zoneChecksum(local)) return null;
   return {
@@ -36,10 +44,18 @@ export function timeZoneCheck(
   { backup, logs }: RestoreTask["choice"],
 ): { readonly check: StatementCheck; problems(): Promise<Problem[]> } {
   let [count, firstGtid] = [0, ""];
+  const files = new Set<number>();
+  async function hasUnobservedFile(): Promise<boolean> {
+    const [row] = await server.query("SELECT @@datadir AS directory");
+    const range = { from: backup.to, to: logs.at(-1)?.to ?? backup.to };
+    const unobserved = await unobservedBinlogFiles(String(row?.["directory"]), range, logs);
+    return [...files].some((file) => unobserved.has(file));
+  }
   return {
     async check(statement) {
       if (dependsOnSystemTimeZone(statement)) {
         count += 1;
+        files.add(decodeBinlogPosition(statement.position).file);
         firstGtid ||= gtidText(statement.gtid);
       }
       return [];
@@ -47,7 +63,9 @@ export function timeZoneCheck(
     async problems() {
       if (count === 0) return [];
       const recorded = [backup, ...logs].map(({ systemTimeZone }) => systemTimeZone);
-      const mismatch = zoneMismatch(recorded, await readSystemTimeZone(server.query));
+      const mismatch =
+        zoneMismatch(recorded, await readSystemTimeZone(server.query)) ??
+        ((await hasUnobservedFile()) ? UNOBSERVED : null);
       if (mismatch === null) return [];
       const cause = `restored times may be shifted: ${formatPlural(count, "statement")} in the binlog, the first at GTID ${firstGtid}, used the source's system time zone, ${mismatch.why}`;
       return [unverified("BINLOG_HAS_STATEMENTS", cause, mismatch.next)];
