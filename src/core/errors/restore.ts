@@ -10,7 +10,7 @@ export const RESTORE_ERRORS = {
   BINLOG_HAS_STATEMENTS: {
     exitCodes: [1, 5],
     meaning:
-      "MariaDB logged changes as SQL statements instead of rows: a session's binlog_format was not ROW, a table is versioned by transaction ID, or ALTER TABLE did something that is not known to be repeatable, such as filling a new column with RAND() or AUTO_INCREMENT. Replaying a statement that is not deterministic, such as one with UUID(), gives different rows. A restore also reports statements that used the source's system time zone, unless this host's zone is known to have the same rules, and statements that may rebuild a table with a division in a stored generated column.",
+      "MariaDB logged changes as SQL statements instead of rows: a session's binlog_format was not ROW, a table is versioned by transaction ID, or ALTER TABLE did something that is not known to be repeatable, such as filling a new column with RAND() or AUTO_INCREMENT. Replaying a statement that is not deterministic, such as one with UUID(), gives different rows. A restore also reports statements that used the source's system time zone, unless this host's zone is known to have the same rules, and statements that may rebuild a table with a division in a stored generated column. The status reports these too, unless only the restoring host's zone differs.",
     remedy:
       "After a restore, check the tables that those statements changed, or, if the time zones differ, restore again with `TZ` set to the source's zone. Otherwise run `outlast backup now`, and remove the cause if it recurs.",
   },
