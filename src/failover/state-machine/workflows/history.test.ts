@@ -446,8 +446,8 @@ test("an epoch that opens after its workflow ended with an error belongs to that
     "takeover done 2",
   ]);
   for (const kind of ["switchover", "failback"] as const) {
-    assert.deepEqual(outcomesOf(kind, "protect", "london"), [`${kind} done 2`]);
-    assert.deepEqual(outcomesOf(kind, "reattach", "london"), [`${kind} failed 2`]);
+    for (const step of ["protect", "reattach"])
+      assert.deepEqual(outcomesOf(kind, step, "london"), [`${kind} failed 2`]);
     for (const step of ["protect", "none"])
       assert.deepEqual(outcomesOf(kind, step, "rome"), [`${kind} failed 2`]);
   }

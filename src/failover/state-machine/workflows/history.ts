@@ -277,7 +277,8 @@ function correctedOutcome(
   if (ended !== "refused") return {};
   if (openedEpoch !== null && !hasCompleted(request, at, "open"))
     return {
-      outcome: "done",
+      // A switchover promises a short interruption, and a completed one clears the problems of earlier failovers.
+      ...(isHandover(request.kind) ? { failed: true } : { outcome: "done" }),
       because: `it completed at ${openedEpoch.at}, after the command had ended with this error: ${endedBecause}`,
     };
   return hasLeftEpoch(workflow) || hasReleased(request, at) ? { failed: true } : {};
