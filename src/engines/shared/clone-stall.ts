@@ -6,16 +6,20 @@ import type { MemberSpec, TransferProgress } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 import { describeMemberData } from "./stopped-member.ts";
 
-/** Runs `clone`, which must report its progress and end when its signal aborts. */
+/** Runs `clone`, which must report its progress and end when its signal aborts. It calls `expectSilence` if it has long silent phases ahead. */
 export type CloneStallGuard = <T>(
   onProgress: TransferProgress | undefined,
   signal: AbortSignal,
-  clone: (onProgress: TransferProgress, signal: AbortSignal) => Promise<Outcome<T>>,
+  clone: (
+    onProgress: TransferProgress,
+    signal: AbortSignal,
+    expectSilence: () => void,
+  ) => Promise<Outcome<T>>,
 ) => Promise<Outcome<T>>;
 
 const FIRST_LIMIT_MS = 300_000;
-/** A complete transfer is still synced to disk without any report, and is the most expensive to repeat. */
-const COMPLETE_FACTOR = 12;
+/** Also for a complete transfer, which is still synced to disk without any report, and is the most expensive to repeat. */
+const SILENCE_FACTOR = 12;
 /** A rewind reads the WAL without any report, and has no second attempt: the member is then reseeded. */
 const REWIND_LIMIT_MS = 3_600_000;
 const POLL_MS = 1_000;
@@ -30,8 +34,13 @@ export function guardCloneStalls(
   return async (onProgress, signal, clone) => {
     const [stalled, finished] = [new AbortController(), new AbortController()];
     let lastProgress = { bytes: 0, atMs: clock.nowMs(), limitMs };
+    let isSilenceExpected = false;
+    const expectSilence = () => {
+      isSilenceExpected = true;
+      lastProgress = { ...lastProgress, limitMs: limitMs * SILENCE_FACTOR };
+    };
     const report: TransferProgress = (bytes, totalBytes) => {
-      const factor = totalBytes !== null && bytes >= totalBytes ? COMPLETE_FACTOR : 1;
+      const factor = isSilenceExpected || (totalBytes !== null && bytes >= totalBytes) ? SILENCE_FACTOR : 1;
       if (bytes !== lastProgress.bytes)
         lastProgress = { bytes, atMs: clock.nowMs(), limitMs: limitMs * factor };
       onProgress?.(bytes, totalBytes);
@@ -41,8 +50,8 @@ export function guardCloneStalls(
         await clock.sleep(POLL_MS, finished.signal);
       if (!finished.signal.aborted) stalled.abort();
     })();
-    const outcome = await clone(report, AbortSignal.any([signal, stalled.signal])).finally(() =>
-      finished.abort(),
+    const outcome = await clone(report, AbortSignal.any([signal, stalled.signal]), expectSilence).finally(
+      () => finished.abort(),
     );
     await watching;
     if (outcome.kind === "done") limitMs = firstLimitMs;

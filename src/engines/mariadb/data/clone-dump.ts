@@ -63,6 +63,7 @@ export async function dumpForClone(
   sourceMember: MemberAddress,
   directory: string,
   checksSpace: boolean,
+  expectSilence: () => void,
 ): Promise<Outcome<CloneDump>> {
   const { member, signal } = context;
   const requireSpace = async (bytes: number) =>
@@ -74,7 +75,7 @@ export async function dumpForClone(
     const size = (name: string) => Number(sizes?.[name] ?? 0);
     const loadedBytes = size("data") + size("indexes") + size("redo");
     await requireSpace(loadedBytes + size("data"));
-    using snapshot = await openCloneSnapshot(source, signal);
+    using snapshot = await openCloneSnapshot(source, expectSilence, signal);
     const position = await gtidPositionAt(source, BINLOG_NAME, snapshot.checkpoint.position);
     const file = createWriteStream(cloneDumpFile(directory), { mode: OWNER_ONLY });
     await pipeline(withExactEvents(dumpStatements(snapshot)), file, { signal });

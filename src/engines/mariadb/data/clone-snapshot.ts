@@ -49,7 +49,11 @@ const needsLock = ({ database, engine, isTransactional }: DumpedTable): boolean 
   database !== "mysql" && !isTransactional && !STORED_ELSEWHERE.test(engine);
 
 /** The files of the non-transactional tables are left in the source's directory. */
-export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal): Promise<CloneSnapshot> {
+export async function openCloneSnapshot(
+  source: DumpSource,
+  expectSilence: () => void,
+  signal: AbortSignal,
+): Promise<CloneSnapshot> {
   const files = new Map<string, string>();
   const inexactData: string[] = [];
   const checksums: ColumnChecksum[] = [];
@@ -70,6 +74,7 @@ export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal)
     files.clear();
     checksums.length = 0;
     divisions = await listStoredDivisions(source.query);
+    if (divisions.length > 0) expectSilence(); // Each checksum scans a table, here and after the load, and writes nothing.
     const locked = tables.filter(needsLock);
     if (locked.length === 0) return await start();
     const client = await source.connect();

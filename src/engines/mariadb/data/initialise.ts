@@ -216,14 +216,15 @@ export const reseedMariadb = (
   context: ActionContext,
   request: { readonly source: MemberAddress; readonly onProgress?: TransferProgress | undefined },
 ): Promise<Outcome<ActionProof>> =>
-  context.unlessStalled(request.onProgress, context.signal, (onProgress, signal) =>
-    clone({ ...context, signal }, request.source, onProgress),
+  context.unlessStalled(request.onProgress, context.signal, (onProgress, signal, expectSilence) =>
+    clone({ ...context, signal }, request.source, onProgress, expectSilence),
   );
 
 async function clone(
   context: ActionContext,
   source: MemberAddress,
   onProgress: TransferProgress,
+  expectSilence: () => void,
 ): Promise<Outcome<ActionProof>> {
   const { installed, member, clock, signal } = context;
   const stopped = refuseIfRunning(member, await mariadbPid(member));
@@ -247,7 +248,7 @@ async function clone(
     await removeTree(dumpDirectory);
     await mkdir(dumpDirectory, 0o700);
     await using _progress = reportGrowth([dumpDirectory, stagingDirectory], onProgress, clock);
-    const dumped = await dumpForClone(context, source, dumpDirectory, hasOldData);
+    const dumped = await dumpForClone(context, source, dumpDirectory, hasOldData, expectSilence);
     if (dumped.kind !== "done") return dumped;
     const initialised = await createDataDirectory(context, stagingDirectory, dumped.value.plugins);
     if (initialised.kind !== "done") return initialised;
