@@ -66,7 +66,6 @@ const AFFECTED = {
     "RENAME TABLE t TO u",
     "CREATE TABLE t (n int)",
   ],
-  "a rebuilt table that is gone": [`CREATE TABLE t ${DIVIDING}`, "OPTIMIZE TABLE t", "DROP TABLE t"],
 };
 
 for (const [index, [name, statements]] of Object.entries(AFFECTED).entries())
@@ -99,6 +98,13 @@ test("ordinary migrations are not reported, nor later when their tables are gone
     "RENAME TABLE a TO old, shop.`c c` TO shop.a",
     "CREATE TABLE keyless (n int)",
     "ALTER TABLE keyless ADD m int",
+    "CREATE TABLE removed (id int PRIMARY KEY, n int, KEY i (n))",
+    "ALTER TABLE removed DROP KEY i",
+    "DROP TABLE removed",
+    "CREATE DATABASE scratch",
+    "CREATE TABLE scratch.t (n int)",
+    "ALTER TABLE scratch.t ADD m int",
+    "DROP DATABASE scratch",
     USING_ZONE,
   );
   await archiveOnce(server, "ordinary");

@@ -8,6 +8,7 @@ import { closeMysqlConnection } from "../../target/connect.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { listStoredDivisions, type StoredDivision } from "../base/stored-divisions.ts";
 import { boundedQuery } from "../bounded-query.ts";
+import { errorNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { type NamedTable, rebuiltTables, renamedTables } from "./rebuilt-tables.ts";
@@ -18,6 +19,9 @@ import type { BinlogStatement } from "./statements.ts";
 const EXAMINE_TIMEOUT_MS = 5_000;
 /** The server's sql_mode could hide the engine in SHOW CREATE TABLE. */
 const SESSION = "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, lock_wait_timeout = 5";
+
+/** The error numbers for an unknown database and table. */
+const MISSING_TABLE_ERRORS = new Set([1049, 1146]);
 
 /** By quoted name, the positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
 export type AlteredTables = Map<string, { readonly lastRebuild: number; readonly lastAutoIncrement: number }>;
@@ -50,6 +54,17 @@ export function trackAlteredTables(
   }
 }
 
+/** Empty if the table is gone. Migrations often alter a table just before they drop it. */
+async function readDefinition(name: string, query: MariadbRowQuery): Promise<string> {
+  try {
+    return String((await query(`SHOW CREATE TABLE ${name}`))[0]?.["Create Table"]);
+  } catch (cause) {
+    if (cause instanceof OutlastError && MISSING_TABLE_ERRORS.has(errorNumberOf(cause.failure.cause ?? {})))
+      return "";
+    throw cause;
+  }
+}
+
 /** Removes each table from `unexamined` once `report` has the positions of its affected statements. */
 async function examineTables(
   unexamined: AlteredTables,
@@ -60,7 +75,7 @@ async function examineTables(
   let divisions: readonly StoredDivision[] | null = null;
   // The newest come first, because the result is at least the position of the first table that fails.
   for (const [name, positions] of [...unexamined].sort(([, a], [, b]) => b.lastRebuild - a.lastRebuild)) {
-    const definition = String((await query(`SHOW CREATE TABLE ${name}`))[0]?.["Create Table"]);
+    const definition = await readDefinition(name, query);
     if (!hasDefinedRowOrder(definition)) report(positions.lastAutoIncrement);
     // The list opens every table of the server, so it is read only if the definition leaves a doubt.
     const tokens = sqlTokens(definition);
