@@ -117,8 +117,8 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
     return [
       {
         code: "BINLOG_HAS_STATEMENTS",
-        what: `since base backup ${backup.id}, changes were logged in statement format, so a restore may give different rows`,
-        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column or rebuilds a table with a stored division, or server restarts while no archiver ran",
+        what: `since base backup ${backup.id}, the binlog has statements whose replay may give different rows; a restore names them`,
+        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or rebuilds a table with a stored division, or server restarts while no archiver ran",
       },
     ];
   if (!hasAfterBackup("lastTimeZoneStatement")) return [];

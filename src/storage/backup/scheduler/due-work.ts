@@ -112,7 +112,7 @@ export function dueBackupWork(
       holds:
         nowMs - scheduledMs >= Math.max(REPEAT_MIN_MS, REPEAT_FACTOR * backup.tookMs) &&
         statementChangeProblems(records).length > 0,
-      backupReason: "changes were logged in statement format after the last backup",
+      backupReason: "the binlog since the last backup has statements whose replay may differ",
     },
   ].find(({ holds }) => holds);
   const lastTest = lastPassedRestoreTest(records, coverages);
