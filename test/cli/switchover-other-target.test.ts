@@ -28,7 +28,8 @@ const blocked = {
 };
 /** What the agent of paris reports; null if it drops the connection. */
 let primaryStatus: object | null = healthy;
-const ended = { id: "7-a", kind: "switchover", step: null, proofs: [], ended: "done", endedBecause: null };
+const DONE = { id: "7-a", kind: "switchover", step: null, proofs: [], ended: "done", endedBecause: null };
+let ended: object = DONE;
 
 let directory = "";
 const servers = addresses.map(([name, address]) => ({
@@ -58,16 +59,25 @@ after(async () => {
   await rm(directory, { recursive: true });
 });
 
-const switchover = (to: string, ...more: string[]) => {
-  const args = ["-f", join(directory, "plan.yaml"), "--token-file", join(directory, "token"), "--to", to];
-  return runCommand(outlastCommand("switchover", ...args, ...more), { timeoutMs: 30_000 });
+const outlast = (...command: string[]) => {
+  const args = ["-f", join(directory, "plan.yaml"), "--token-file", join(directory, "token")];
+  return runCommand(outlastCommand(...command, ...args), { timeoutMs: 30_000 });
 };
+const switchover = (to: string, ...more: string[]) => outlast("switchover", "--to", to, ...more);
 
 test("a switchover fails if a site other than the target becomes the primary", async () => {
   assert.equal((await switchover("paris")).code, 0);
   const { code, stderr } = await switchover("london");
   assert.match(stderr, /^outlast: ANOTHER_SERVES the primary is paris, not london$/m);
   assert.equal(code, 1);
+});
+
+test("a failover fails if the healthy primary that it was to replace serves again", async (t) => {
+  t.after(() => (ended = DONE));
+  ended = { ...DONE, kind: "failover" };
+  assert.equal((await outlast("failover")).code, 0);
+  ended = { ...DONE, kind: "failover", from: "paris" };
+  assert.match((await outlast("failover", "--reason", "suspect disk")).stderr, /ANOTHER_SERVES/);
 });
 
 test("with --via, the new primary's client port is checked too, or a warning says that it was not", async () => {

@@ -16,7 +16,7 @@ export const workflowResponseSchema = z.object({
   hasReleased: z.boolean().optional(),
   /** The requester. */
   by: z.string().optional(),
-  /** Switchover and failback only: the primary when it began. */
+  /** The primary that must be replaced: that of a switchover or failback, or, in the first response to a failover, a healthy one. */
   from: z.string().optional(),
 });
 export type WorkflowResponse = z.infer<typeof workflowResponseSchema>;

@@ -10,7 +10,7 @@ export const OPERATION_ERRORS = {
   ANOTHER_SERVES: {
     exitCodes: [1],
     meaning:
-      "The switchover, failback or failover finished, but the primary is not the requested site. The most advanced standby is always the one that is promoted.",
+      "The switchover, failback or failover finished, but the primary is not the requested site, or is the healthy one that a failover was to replace. The most advanced standby is always the one that is promoted.",
     remedy:
       "Wait until 'outlast status' shows that the target has caught up, then run 'outlast switchover --to SITE'.",
   },

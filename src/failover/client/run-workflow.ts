@@ -55,7 +55,7 @@ export async function requestAndFollowWorkflow(
     for (const { what, by: performer } of current.proofs.slice(printedCount)) print(`${performer}: ${what}`);
     printedCount = current.proofs.length;
     if (current.ended === "done") {
-      if (body.to === undefined && !isHandover(body.kind)) return;
+      if ((body.to ?? started.from) === undefined && !isHandover(body.kind)) return;
       const primary = await verifyNewPrimary(reportingUrl, { to: body.to, from: started.from }, signal);
       return await verifyClientPath({ agents, allAgents, hasClaims, signal }, primary);
     }

@@ -34,7 +34,7 @@ async function switchOver(agents: RigAgents, to: RigSiteName) {
 const rowsOf = async (site: RigSiteName, query: string) =>
   (await administer(directory, site, "postgres", query)).rows;
 
-/** Holds the switchover in its checkpoint, which follows the checks, and blocks the target meanwhile. */
+/** Holds the switchover in its checkpoint, which follows the checks, and blocks the target meanwhile. Does not wait for its end. */
 async function blockAfterCheck(agents: RigAgents, from: RigSiteName, to: RigSiteName) {
   const shell = startSiteShell(agents);
   await until("the earlier block is forgotten", WAIT_MS, async () => {
@@ -59,22 +59,28 @@ async function blockAfterCheck(agents: RigAgents, from: RigSiteName, to: RigSite
   });
   await block(to);
   await shell.ok(from, `kill -CONT ${pid}`);
-  return await ended;
+  return { ended };
 }
 
 async function lateBlocks(agents: RigAgents, first: RigSiteName, second: RigSiteName) {
-  const switchover = await blockAfterCheck(agents, first, second);
+  const switchover = await (await blockAfterCheck(agents, first, second)).ended;
   const waiting = (await rowsOf(second, "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'")).length;
   await unblock(second);
   const afterOpening = (await agents.untilHealthy(WAIT_MS)).primary;
 
-  await blockAfterCheck(agents, second, first);
-  const fence = await agents.runCli(null, "fence", "--site", first);
+  const { ended } = await blockAfterCheck(agents, second, first);
+  await until(
+    "the switchover waits for a standby",
+    WAIT_MS,
+    async () => (await rigAgentStatus(second))?.recovery?.workflows?.running?.step === "protect" || null,
+  );
+  const fence = await agents.runCli(null, "fence", "--site", first, "--via", second);
+  const interrupted = await ended;
   const afterFencing = await until("another site serves", WAIT_MS, async () => {
     const statuses = await Promise.all(RIG_SITES.map(rigAgentStatus));
     return statuses.find((status) => status?.recovery?.fenceOpenFor != null)?.site ?? null;
   });
-  return { switchover, waiting, afterOpening, fenceCode: fence.code, afterFencing };
+  return { switchover, waiting, afterOpening, fenceCode: fence.code, interrupted, afterFencing };
 }
 
 async function drill(agents: RigAgents) {

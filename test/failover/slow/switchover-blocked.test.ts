@@ -48,6 +48,7 @@ test("PostgreSQL: the switchover is refused, or ends with a clear result if the 
   assert.ok(late.waiting <= 1, `${late.waiting} of the agent's commits are waiting`);
   assert.equal(late.afterOpening, before.primary);
   assert.equal(late.fenceCode, 0);
+  assert.match(late.interrupted.output, /SWITCHOVER_INCOMPLETE .* asked to fence/);
   assert.notEqual(late.afterFencing, target);
 });
 

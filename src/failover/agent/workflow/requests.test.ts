@@ -5,7 +5,7 @@ import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { initialFailoverState } from "../../state-machine/site-state.ts";
 import { MEMBER_DOWN } from "../member/report.ts";
-import { buildWorkflowRequest, healthyPrimaryRefusal, startWorkflowRequests } from "./requests.ts";
+import { buildWorkflowRequest, healthyPrimaryRefusal } from "./requests.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 
 const sites = ["a", "b", "c"];
@@ -109,29 +109,4 @@ test("a failover from a primary that renews its lease requires a reason", () => 
   assert.equal(healthyPrimaryRefusal(seenAt("opened"), 1_000 + silenceMs), null);
   assert.equal(healthyPrimaryRefusal(seenAt("named"), 1_000), null, "a stuck failover may be continued");
   assert.equal(healthyPrimaryRefusal({ ...seenAt("opened"), leaseSighting: null }, 1_000), null);
-});
-
-test("only the site that is being promoted can be fenced while another workflow runs", async () => {
-  async function fence(site: string, phase: "named" | "opened") {
-    const [reasons, stored]: [string[], unknown[]] = [[], []];
-    const requests = startWorkflowRequests({
-      site,
-      sites,
-      candidates: sites,
-      policy: {},
-      decisions: { state: () => ({ view: view(phase) }) },
-      workflowStore: {
-        begin: async () => null,
-        writeAlongside: async ({ ended }: { readonly ended: unknown }) => stored.push(ended) > 0,
-      },
-      setFenced: async (reason: string) => void reasons.push(reason),
-      clock: { wall: () => "2027-01-01T00:00:00.000Z" },
-      log: { emit: () => undefined },
-    } as unknown as Parameters<typeof startWorkflowRequests>[0]);
-    const response = await requests.begin({ kind: "fence", by: "ada", site }, null);
-    return ["refused" in response ? "refused" : response.ended, reasons, stored];
-  }
-  assert.deepEqual(await fence("a", "named"), ["done", ["fenced by ada"], [null, "done"]]);
-  assert.deepEqual(await fence("a", "opened"), ["refused", [], []]);
-  assert.deepEqual(await fence("b", "named"), ["refused", [], []]);
 });

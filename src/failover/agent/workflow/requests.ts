@@ -23,7 +23,6 @@ import {
 } from "../../state-machine/workflows/switchover-target.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { describeFencing, FENCED_PROOF } from "./step-performers.ts";
 import type { Unfence } from "./unfence.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { newWorkflowId, type WorkflowStore } from "./store.ts";
@@ -42,12 +41,11 @@ export interface WorkflowRequestsOptions {
   readonly token: string;
   readonly decisions: DecisionLoop;
   readonly workflowStore: WorkflowStore;
-  readonly setFenced: (reason: string) => Promise<void>;
   readonly unfence: Unfence;
   /** Returns the standbys as their agents and the primary report them now, in order of preference. `onlySite` is the target, if known. */
   readonly standbys: (onlySite?: string) => Promise<readonly SwitchoverCandidate[]>;
   readonly clock: Clock;
-  readonly log: Pick<Log, "emit" | "warning">;
+  readonly log: Pick<Log, "emit">;
   readonly signal: AbortSignal;
 }
 
@@ -183,24 +181,6 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     return workflowResponseOf(newRecord);
   }
 
-  /** Fences the site that is being promoted, because the current workflow waits for a promotion that may be stuck. */
-  async function fenceAlongside(requested: WorkflowRecord): Promise<WorkflowResponse | null> {
-    const { phase, primary } = decisions.state().view?.epoch?.value ?? {};
-    if (phase !== "named" || primary !== site) return null;
-    const newRecord = { ...requested, askedAt: clock.wall() };
-    if (!(await workflowStore.writeAlongside(newRecord, signal))) return null;
-    const refusal = await options.setFenced(describeFencing(newRecord)).then(() => null, diskRefusal);
-    const endedRecord: WorkflowRecord =
-      refusal === null
-        ? { ...newRecord, at: 1, proofs: [{ what: FENCED_PROOF, by: site }], ended: "done" }
-        : { ...newRecord, ended: "refused", endedBecause: refusal.refused };
-    if (!(await workflowStore.writeAlongside(endedRecord, signal)))
-      log.warning(
-        `fence: ${endedRecord.ended}, but the history lists it as running: the consensus store did not answer`,
-      );
-    return workflowResponseOf(endedRecord);
-  }
-
   /** Chooses the target of a switchover that names none, and refuses a target that must not become the primary. */
   async function withTarget(
     body: WorkflowRequestBody,
@@ -235,11 +215,8 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       const builtRequest = buildWorkflowRequest(body, view, site, sites, candidates[0]);
       if ("refused" in builtRequest) return builtRequest;
       const request: WorkflowRequest = policy.completeWorkflow?.(builtRequest) ?? builtRequest;
-      const healthyRefusal =
-        request.kind === "failover" && body.reason === undefined
-          ? healthyPrimaryRefusal(state, clock.nowMs())
-          : null;
-      if (healthyRefusal !== null) return { refused: healthyRefusal };
+      const healthyRefusal = request.kind === "failover" ? healthyPrimaryRefusal(state, clock.nowMs()) : null;
+      if (healthyRefusal !== null && body.reason === undefined) return { refused: healthyRefusal };
       const id = newWorkflowId(view.epoch?.value.epoch ?? 0);
       const newRecord: WorkflowRecord = {
         ...newWorkflow(id, request, body.by, body.reason ?? null, body.allowDataLoss),
@@ -255,10 +232,10 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         why: reason,
       });
       const started = await workflowStore.begin(newRecord, view, signal);
-      if (started !== null) return workflowResponseOf(started);
-      const runAlongside =
-        request.kind === "unfence" ? unfenceAlongside : request.kind === "fence" ? fenceAlongside : null;
-      const alongside = request.from === site ? await runAlongside?.(newRecord) : null;
+      if (started !== null)
+        return { ...workflowResponseOf(started), ...(healthyRefusal !== null && { from: request.from }) };
+      const alongside =
+        request.kind === "unfence" && request.from === site ? await unfenceAlongside(newRecord) : null;
       return (
         alongside ?? {
           refused:

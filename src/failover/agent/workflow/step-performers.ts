@@ -64,8 +64,6 @@ export function siteOfStep(step: WorkflowStep): string | null {
   return "site" in step ? step.site : null;
 }
 
-export const FENCED_PROOF = "the site is fenced until you run 'outlast unfence'";
-
 const STEP_MAX_MS = 15_000;
 const CHECKPOINT_MAX_MS = 3_600_000;
 const POLL_MS = 20;
@@ -226,7 +224,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
       const epochRecord = epochRecordOf(state);
       return newerEpoch(workflow, state) === null || epochRecord?.primary == null
         ? null
-        : `${epochRecord.primary} is the primary${describeOtherTarget(workflow, epochRecord.primary)}`;
+        : `${epochRecord.primary} was chosen for promotion${describeOtherTarget(workflow, epochRecord.primary)}`;
     }),
     protect: {
       ...passiveStep((workflow, state) => describeOpenedEpoch(workflow, state)),
@@ -260,7 +258,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
           : notDone,
       perform: async (_step, workflow) => {
         await context.setFenced(describeFencing(workflow));
-        return proof(FENCED_PROOF);
+        return proof("the site is fenced until you run 'outlast unfence'");
       },
     },
     "show-epochs": {
@@ -345,5 +343,5 @@ function describeRejoin(metadataFile: AgentMetadataFile, epoch: number): string 
   return ` (${describeAttachment(attached)})`;
 }
 
-export const describeFencing = ({ requestedBy, reason }: WorkflowRecord): string =>
+const describeFencing = ({ requestedBy, reason }: WorkflowRecord): string =>
   `fenced by ${requestedBy}${reason === null ? "" : `: ${reason}`}`;

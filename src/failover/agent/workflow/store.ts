@@ -2,7 +2,7 @@
 // Starting a workflow swaps both keys at once, so two cannot start concurrently. Every later change compares the
 // record's own revision.
 import type { ControlRecord } from "../../../core/failover/epoch-records.ts";
-import { admitWorkflow, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
+import { admitWorkflow, endedByFence, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import type { VersionedWorkflow, ClusterView } from "../../state-machine/cluster-view.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
@@ -94,7 +94,10 @@ export function openWorkflowStore(
       const running = entries.find(({ key }) => key === RUNNING_WORKFLOW_KEY);
       const runningRecord = running === undefined ? null : parseWorkflowRecord(running.value);
       if (running !== undefined && runningRecord === null) return null; // written by a later version
-      const admission = admitWorkflow(runningRecord, requested);
+      const { phase, primary = null } = view.epoch?.value ?? {};
+      const replaced =
+        runningRecord && endedByFence(runningRecord, requested, phase === "named" ? primary : null);
+      const admission = admitWorkflow(replaced ?? runningRecord, requested);
       if (admission !== "start") return admission === "join" ? runningRecord : null;
       const control: ControlRecord = { ...controlOf(view), workflow: requested.id };
       const started: WorkflowRecord = { ...requested, askedAt: wall() };
@@ -103,10 +106,21 @@ export function openWorkflowStore(
         author,
         newId(),
         {
-          compare: [compareControl(view), { key: RUNNING_WORKFLOW_KEY, revision: 0 }],
+          compare: [
+            compareControl(view),
+            { key: RUNNING_WORKFLOW_KEY, revision: replaced === null ? 0 : (running?.revision ?? 0) },
+          ],
           write: [
             { key: CONTROL_KEY, value: JSON.stringify(control) },
             { key: RUNNING_WORKFLOW_KEY, value: JSON.stringify(started) },
+            ...(replaced === null
+              ? []
+              : [
+                  {
+                    key: ENDED_WORKFLOWS_PREFIX + replaced.id,
+                    value: JSON.stringify({ ...replaced, endedAt: wall() }),
+                  },
+                ]),
             ...entriesToPrune(endedEntries, ENDED_WORKFLOWS_MAX - 1).map(({ key }) => ({ key, value: null })),
           ],
         },

@@ -209,7 +209,6 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     token: options.token,
     decisions,
     workflowStore,
-    setFenced,
     unfence,
     standbys,
     clock,

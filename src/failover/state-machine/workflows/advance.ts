@@ -4,7 +4,7 @@
 //
 //   pending ──isDone? yes: proof──► done          acting ──isDone? yes──► done
 //      └──no──► persisted as acting ──► perform ──────┘ no (its agent died, or it failed): perform again
-import { type WorkflowStep, type WorkflowRequest, workflowSteps } from "./steps.ts";
+import { isHandover, type WorkflowStep, type WorkflowRequest, workflowSteps } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
 export interface StepProof {
@@ -87,6 +87,21 @@ export function admitWorkflow(
     (field) => running.request[field] === requested.request[field],
   );
   return isSameRequest ? "join" : "refuse";
+}
+
+/**
+ * Fencing the site that is being promoted is the remedy for a stuck promotion, so it ends the workflow that waits for it.
+ * Returns the ended record, or null if `requested` is any other request.
+ */
+export function endedByFence(
+  running: WorkflowRecord,
+  { request, requestedBy }: WorkflowRecord,
+  promotedSite: string | null,
+): WorkflowRecord | null {
+  const changesPrimary = running.request.kind === "failover" || isHandover(running.request.kind);
+  if (!changesPrimary || request.kind !== "fence" || request.from !== promotedSite) return null;
+  const endedBecause = `${requestedBy} asked to fence ${promotedSite} before it began to serve, so the sites will choose another primary`;
+  return { ...running, ended: "refused", endedBecause };
 }
 
 export const currentWorkflowStep = (record: WorkflowRecord): WorkflowStep | null =>
