@@ -1,4 +1,5 @@
-// Finds the stored divisions that a clone has computed with another result than its source, and reports them.
+// Finds the stored divisions that a clone has computed with another result than its source, and reports them together
+// with the generated values that the row comparison has found to differ (../status/row-comparison.ts).
 //
 // The list is a file in the data directory, so it is installed and replaced together with the values that it describes.
 import { join } from "node:path";
@@ -40,22 +41,36 @@ export async function recordChangedColumns(
   if (names.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), `${names.join("\n")}\n`);
 }
 
-/** The problem is not blocking, because every clone has the same difference, and none could then take a switchover. */
-export async function changedColumnProblems({
-  name,
-  memberDirectory,
-}: Pick<MemberSpec, "name" | "memberDirectory">): Promise<SiteProblem[]> {
+/**
+ * Reports the clone's list and `comparedTables`, the DATABASE.TABLE names from the row comparison, as one problem. It is not
+ * blocking, because every replica may have the same difference, and none could then take a switchover.
+ */
+export async function changedColumnProblems(
+  { name, memberDirectory }: Pick<MemberSpec, "name" | "memberDirectory">,
+  comparedTables: readonly string[],
+): Promise<SiteProblem[]> {
   const file = join(mariadbLayout(memberDirectory).datadir, LIST_FILE);
   const list = await orDiskFailure(readText(file));
-  if (list.kind !== "done") {
-    const cause = `cannot read ${file}: ${list.failure.what}`;
-    return [{ ...warningProblem("CHECK_FAILED", cause, list.failure.next), unverified: true }];
-  }
-  if (list.value === null) return [];
-  const problem = warningProblem(
-    "GENERATED_VALUES_DIFFER",
-    `the clone of ${name} computed other values than its source had for stored generated columns that were written under another div_precision_increment or time zone: ${listSomeNames(list.value.trimEnd().split("\n"))}`,
-    `while the primary has the original values, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise ${name} --reason TEXT'; to accept the values instead, review and remove ${file}`,
-  );
-  return [{ ...problem, unverified: true }];
+  const problems: SiteProblem[] = [];
+  if (list.kind !== "done")
+    problems.push(
+      warningProblem("CHECK_FAILED", `cannot read ${file}: ${list.failure.what}`, list.failure.next),
+    );
+  const listed = list.kind === "done" && list.value !== null ? list.value.trimEnd().split("\n") : [];
+  const unlisted = comparedTables.filter((table) => !listed.some((column) => column.startsWith(`${table}.`)));
+  const names = [...listed, ...unlisted];
+  const source = comparedTables.length > 0 ? "the primary" : "the source of its clone";
+  const dismissal =
+    listed.length > 0 && comparedTables.length === 0
+      ? `; to dismiss the clone's report, but not a difference that the comparison with the primary finds, review and remove ${file}`
+      : "";
+  if (names.length > 0)
+    problems.push(
+      warningProblem(
+        "GENERATED_VALUES_DIFFER",
+        `${name} has other values than ${source} in stored generated columns, for example after a write under another div_precision_increment or time zone: ${listSomeNames(names)}`,
+        `while the primary has the original values, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
+      ),
+    );
+  return problems.map((problem) => ({ ...problem, unverified: true }));
 }

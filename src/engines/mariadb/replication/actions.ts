@@ -216,6 +216,7 @@ export function attachReplicatedMariadb(
         const { problems = [], role, leader } = observation.value;
         const definitionProblems = definitionWatcher?.problems(role === "leader") ?? [];
         const rowProblems = rowComparison?.problems(leader) ?? [];
+        const changedTables = rowComparison?.tablesWithChangedGeneratedValues() ?? [];
         return {
           ...observation,
           value: {
@@ -224,7 +225,7 @@ export function attachReplicatedMariadb(
               ...problems,
               ...definitionProblems,
               ...rowProblems,
-              ...(await changedColumnProblems(member)),
+              ...(await changedColumnProblems(member, changedTables)),
               ...blockers,
               ...orphanedAlters.problems(),
             ],

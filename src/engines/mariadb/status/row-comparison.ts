@@ -8,6 +8,9 @@
 //
 // The last read also sees a commit that the replica has applied while the primary still waits for an acknowledgement. It
 // misses a change that was undone meanwhile, so a suspect is reported only after it has shown the same difference many times.
+//
+// A table with stored generated columns is compared twice: first without them, then with them. A replica may compute those
+// columns itself, so a difference in them alone is no divergence, and it must not end the search for one.
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -22,14 +25,19 @@ import {
   columnsQuery,
   COMPARED_TABLES_SQL,
   comparedTableOf,
+  type ComparedTable,
+  hasGeneratedColumns,
   type RowRange,
   type TableName,
+  withoutGeneratedColumns,
 } from "./row-ranges.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 
 export interface RowComparison extends AsyncDisposable {
   /** Returns what has been found, and compares with `leader` from now on. Null means that the member has no source. */
   problems(leader: string | null): readonly SiteProblem[];
+  /** Returns the DATABASE.TABLE names that differ only in stored generated columns, which `problems` leaves out. */
+  tablesWithChangedGeneratedValues(): readonly string[];
 }
 
 const RANGE_ROWS = 5_000;
@@ -48,10 +56,12 @@ const LIST_MAX_MS = 60_000;
 const SESSION = "time_zone='+00:00', max_statement_time=1, lock_wait_timeout=0, sql_big_selects=1";
 const STATEMENT_TIMED_OUT = 1969;
 
-/** The ranges that differ, by table. */
+/** The ranges that differ, by table. A range includes generated columns if only they differ. */
 type Differences = Map<string, RowRange>;
 
 const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
+
+const isGeneratedOnly = ({ table }: RowRange): boolean => hasGeneratedColumns(table);
 
 /** Returns the server's error number, or null if the server has not answered. Rethrows a programming error. */
 function errorNumberOf(cause: unknown): number | null {
@@ -121,7 +131,8 @@ async function compareRows(
     const [oldest] = differences;
     if (oldest === undefined || clock.nowMs() < recheckAtMs) return;
     const [name, range] = oldest;
-    const table = comparedTableOf(range.table, await timedReplicaQuery(columnsQuery(range.table)));
+    const current = comparedTableOf(range.table, await timedReplicaQuery(columnsQuery(range.table)));
+    const table = isGeneratedOnly(range) ? current : withoutGeneratedColumns(current);
     // If the table has been dropped or altered, the next pass judges it again.
     const isRepaired =
       JSON.stringify(table) !== JSON.stringify(range.table) ||
@@ -134,17 +145,32 @@ async function compareRows(
   /** Returns false if the range must be compared again. */
   async function compareRange(range: RowRange): Promise<boolean> {
     const difference = await differenceIn(range);
-    if (typeof difference === "bigint" && difference !== 0n && (await isConfirmed(range, difference)))
+    if (typeof difference !== "bigint" || difference === 0n) return difference !== "lagging";
+    if (!(await isConfirmed(range, difference))) return true;
+    // An ordinary column may have diverged since it was compared. The next pass reports that.
+    const ordinary = { ...range, table: withoutGeneratedColumns(range.table) };
+    if (!hasGeneratedColumns(range.table) || (await differenceIn(ordinary)) === 0n)
       differences.set(nameOf(range.table), range);
-    return difference !== "lagging";
+    return true;
+  }
+
+  /** A divergence replaces a difference in generated columns, but not the reverse. */
+  function isReported(table: ComparedTable): boolean {
+    const range = differences.get(nameOf(table));
+    return range !== undefined && (hasGeneratedColumns(table) || !isGeneratedOnly(range));
   }
 
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
+    await compareColumns(withoutGeneratedColumns(table));
+    if (hasGeneratedColumns(table)) await compareColumns(table);
+  }
+
+  async function compareColumns(table: ComparedTable): Promise<void> {
     const isDivisible = table.key.length > 0;
     let after: RowRange["after"] = null;
     let rows = isDivisible ? RANGE_ROWS : KEYLESS_ROWS_MAX + 1;
-    while (!signal.aborted && !differences.has(nameOf(name))) {
+    while (!signal.aborted && !isReported(table)) {
       try {
         await recheck();
         const [last] = await timedReplicaQuery(boundQuery(table, after, rows));
@@ -204,11 +230,16 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       .catch((cause: Error) => void (failure = cause.message));
   }
 
+  const tablesWhere = (matches: (range: RowRange) => boolean): string[] =>
+    current?.leader === member.name
+      ? []
+      : [...differences].flatMap(([name, range]) => (matches(range) ? [name] : [])).toSorted();
+
   // The primary may be the one that was changed, so a failover still uses this replica if it has no other.
-  const differenceProblem = () =>
+  const differenceProblem = (tables: readonly string[]) =>
     impairmentProblem(
       "REPLICA_DIVERGED",
-      `${member.name} has other rows than the primary, for example after a write with sql_log_bin = 0 on either of them: ${listSomeNames([...differences.keys()].toSorted())}`,
+      `${member.name} has other rows than the primary, for example after a write with sql_log_bin = 0 on either of them: ${listSomeNames(tables)}`,
       `copy any rows that only ${member.name} has to a file, then run 'outlast reinitialise ${member.name} --reason TEXT'`,
     );
   const failureProblem = (cause: string) =>
@@ -217,11 +248,13 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
   return {
     problems(leader) {
       if (current?.leader !== leader) compareWith(leader);
+      const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
-        ...(differences.size === 0 || leader === member.name ? [] : [differenceProblem()]),
+        ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];
     },
+    tablesWithChangedGeneratedValues: () => tablesWhere(isGeneratedOnly),
     async [Symbol.asyncDispose]() {
       current?.stop.abort();
       await running;

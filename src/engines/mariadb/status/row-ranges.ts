@@ -12,6 +12,7 @@ interface Column {
   /** Quoted. */
   readonly name: string;
   readonly type: string;
+  readonly isGenerated: boolean;
 }
 
 export interface ComparedTable extends TableName {
@@ -37,12 +38,13 @@ const STRING = /^(?:var)?(?:char|binary)$/;
 /** These are compared with their text as they are sorted, unlike ENUM or FLOAT. */
 const PRINTABLE = /^(?:date|datetime|timestamp|time|uuid|inet[46])$/;
 
-/** Leaves out generated columns, which a clone computes again (unclonable-tables.ts). */
+/** Leaves out virtual columns, which store nothing, and the row start and end of system versioning, which may differ by site. */
 export function columnsQuery({ db, name }: TableName): string {
   const tableCondition = `TABLE_SCHEMA = ${mariadbLiteral(db)} AND TABLE_NAME = ${mariadbLiteral(name)}`;
-  return `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, (SELECT SEQ_IN_INDEX FROM information_schema.STATISTICS s
+  return `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, IS_GENERATED AS isGenerated, (SELECT SEQ_IN_INDEX FROM information_schema.STATISTICS s
   WHERE ${tableCondition} AND INDEX_NAME = 'PRIMARY' AND SUB_PART IS NULL AND s.COLUMN_NAME = c.COLUMN_NAME) AS part
-FROM information_schema.COLUMNS c WHERE ${tableCondition} AND IFNULL(GENERATION_EXPRESSION, '') = '' ORDER BY ORDINAL_POSITION`;
+FROM information_schema.COLUMNS c WHERE ${tableCondition} AND EXTRA NOT LIKE 'VIRTUAL%'
+  AND IFNULL(GENERATION_EXPRESSION, '') NOT IN ('ROW START', 'ROW END') ORDER BY ORDINAL_POSITION`;
 }
 
 /** Takes the rows of `columnsQuery`. */
@@ -50,6 +52,7 @@ export function comparedTableOf(table: TableName, rows: readonly MariadbRow[]): 
   const columns = rows.map((row) => ({
     name: quoteMariadbIdentifier(String(row["name"])),
     type: String(row["type"]),
+    isGenerated: row["isGenerated"] === "ALWAYS",
     part: Number(row["part"]),
   }));
   const key: Column[] = [];
@@ -60,6 +63,15 @@ export function comparedTableOf(table: TableName, rows: readonly MariadbRow[]): 
     key.push(next);
   }
 }
+
+export const hasGeneratedColumns = ({ columns }: ComparedTable): boolean =>
+  columns.some(({ isGenerated }) => isGenerated);
+
+/** The key stays the same, because MariaDB allows no generated column in a primary key. */
+export const withoutGeneratedColumns = (table: ComparedTable): ComparedTable => ({
+  ...table,
+  columns: table.columns.filter(({ isGenerated }) => !isGenerated),
+});
 
 /** MariaDB uses no index for (a, b) > (1, 2), so the comparison is spelled out. */
 function keyComparison(key: readonly Column[], operator: ">" | "<=", bound: readonly string[]): string {

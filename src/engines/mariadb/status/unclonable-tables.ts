@@ -95,7 +95,7 @@ const zonedProblems = (
     : [
         problem(
           "TABLE_NOT_REPLICABLE",
-          `a cloned replica computes stored generated columns again in UTC, and these ${reason}: ${namesOf(columns)}`,
-          "on the primary, make each an ordinary column (ALTER TABLE … MODIFY, without its expression), then reinitialise any replica that was cloned meanwhile",
+          `a replica computes stored generated columns again when it is cloned (in UTC) and, depending on the MariaDB version, while it replicates, and these ${reason}: ${namesOf(columns)}`,
+          "on the primary, make each an ordinary column (ALTER TABLE … MODIFY, without its expression), then reinitialise every replica, one at a time, before rows of a table without a primary key change again",
         ),
       ];

@@ -43,7 +43,7 @@ describe("a MariaDB clone with stored divisions", () => {
     await waitForReplica(cluster, primary, replica);
     return (what.match(/app\.\w+\.x/g) ?? []).toSorted();
   }
-  /** Observes the replica as a restarted agent does. */
+  /** Observes the replica as a restarted agent does, before it has compared any rows. */
   async function reportedProblems() {
     const engine = await loadLocalEngine("mariadb");
     const installed = expectDone(await engine.provision(null, AbortSignal.timeout(60_000)));
@@ -100,7 +100,7 @@ describe("a MariaDB clone with stored divisions", () => {
     assert.deepEqual(await valuesOf(replica, "session"), original);
   });
 
-  test("names one that differs by its time zone, until the operator dismisses that", async () => {
+  test("names one that differs by its time zone, until the operator removes the list", async () => {
     await sql(primary, "SET time_zone = '+09:00'", "INSERT INTO app.global_zoned (n) VALUES (5)");
     assert.deepEqual(await clone(), ["app.global_zoned.x"]);
     const [problem] = await reportedProblems();

@@ -1,0 +1,84 @@
+// Tests that a MariaDB replica reports stored generated values that differ from its primary's, apart from other differences.
+import assert from "node:assert/strict";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { recordChangedColumns } from "../../../src/engines/mariadb/data/changed-columns.ts";
+import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
+import { type TestCluster, type TestMember, waitUntilResponding } from "../cluster.ts";
+import { sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
+
+const WITHIN_MS = 60_000;
+const QUOTIENT = "DECIMAL(30, 12) AS (a / 7)";
+const PRECISE = "SET div_precision_increment = 12";
+const rebuild = (table: string) => `ALTER TABLE app.${table} FORCE, ALGORITHM = COPY`;
+
+describe("comparing a MariaDB replica's stored generated columns with the primary's", () => {
+  let cluster: TestCluster;
+  let primary: TestMember;
+  let replica: TestMember;
+
+  /** Takes each problem as its code followed by the names in its cause. Fails as soon as a table named equal_* is reported. */
+  const reported = (...expected: string[]) =>
+    cluster.until(`the replica reports [${expected.join("; ")}]`, WITHIN_MS, async () => {
+      const { problems = [] } = await waitUntilResponding(replica);
+      const actual = problems.map(({ code, cause }) =>
+        [code, ...(cause.match(/(?<=app\.)[\w.]+/g) ?? [])].join(" "),
+      );
+      assert.doesNotMatch(actual.join(), /equal_/);
+      return actual.join() === expected.join() ? problems : null;
+    });
+
+  before(async () => {
+    [cluster, primary, replica] = await startMemberPair();
+    await sql(
+      primary,
+      `CREATE TABLE app.equal_stored (a INT PRIMARY KEY, s ${QUOTIENT} STORED, f FLOAT AS (a / 3) STORED, n INT AS (NULLIF(a, 1)) STORED,
+        rs BIGINT UNSIGNED AS ROW START, re BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (rs, re)) WITH SYSTEM VERSIONING`,
+      "INSERT INTO app.equal_stored (a) VALUES (1), (2)",
+      "CREATE TABLE app.equal_virtual (a INT PRIMARY KEY, v BIGINT AS (CONNECTION_ID()) VIRTUAL)",
+      "INSERT INTO app.equal_virtual (a) VALUES (1)",
+      `CREATE TABLE app.keyed (id INT PRIMARY KEY, a INT, note INT, s ${QUOTIENT} STORED)`,
+      `CREATE TABLE app.keyless (a INT, s ${QUOTIENT} STORED INVISIBLE)`,
+      PRECISE,
+      "INSERT INTO app.keyed (id, a) SELECT seq, IF(seq = 1, 1, 7) FROM app.seq_1_to_6000",
+      "INSERT INTO app.keyless (a) VALUES (1)",
+    );
+    // MariaDB 11.8 computes the values again when it applies row events. 10.11 does so only when it rebuilds the table.
+    const [{ version } = {}] = await sql(primary, "SELECT @@version AS version");
+    if (!String(version).startsWith("11.8."))
+      await sql(primary, PRECISE, rebuild("keyed"), rebuild("keyless"));
+    await waitForReplica(cluster, primary, replica);
+    const quotients = "SELECT s FROM app.keyed WHERE id = 1";
+    assert.notDeepEqual(await sql(replica, quotients), await sql(primary, quotients));
+  });
+  after(() => cluster?.[Symbol.asyncDispose]());
+
+  test("a difference is an unverified warning that does not restrict a promotion", async () => {
+    const [problem] = await reported("GENERATED_VALUES_DIFFER keyed keyless");
+    assert.deepEqual(
+      [problem?.severity, problem?.unverified, problem?.promotion],
+      ["warning", true, undefined],
+    );
+  });
+
+  test("a clone's list joins the same problem, and removing the list does not dismiss the difference", async () => {
+    const { datadir } = mariadbLayout(replica.spec.memberDirectory);
+    await recordChangedColumns(datadir, ["app.keyed.s"]);
+    await reported("GENERATED_VALUES_DIFFER keyed.s keyless");
+    await rm(join(datadir, "outlast.inexact"));
+    await reported("GENERATED_VALUES_DIFFER keyed keyless");
+  });
+
+  test("it does not hide a difference in an ordinary column of a later range", async () => {
+    await sql(replica, "SET sql_log_bin = 0", "UPDATE app.keyed SET note = 1 WHERE id = 6000");
+    await reported("REPLICA_DIVERGED keyed", "GENERATED_VALUES_DIFFER keyless");
+    await sql(replica, "SET sql_log_bin = 0", "UPDATE app.keyed SET note = NULL WHERE id = 6000");
+    await reported("GENERATED_VALUES_DIFFER keyed keyless");
+  });
+
+  test("it clears once the values agree", async () => {
+    await sql(primary, rebuild("keyed"), rebuild("keyless"));
+    await reported();
+  });
+});
