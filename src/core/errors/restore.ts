@@ -34,9 +34,9 @@ export const RESTORE_ERRORS = {
   GENERATED_VALUES_DIFFER: {
     exitCodes: [1, 5],
     meaning:
-      "Loading a MariaDB dump computed a stored generated column again, and its checksum differs from the source's. The column has a division, and some rows were written under another div_precision_increment than the source's global one at the time of the dump. A restore has delivered the data, and exits with 1. A site that was cloned reports the columns in `outlast status`, which exits with 5, and can still be promoted.",
+      "MariaDB computed a stored generated column again, under other settings than those of the session that wrote the row, such as time_zone or div_precision_increment. A restore has delivered the data. It exits with 1 if the column's checksum in a dump differs. It exits with 5 if a binlog replay wrote other values than the binlog has, could not compare them, or updated a zone-dependent column in another time zone than the source's. It only warns if the binlog lacks the values of updated rows and nothing suggests other settings. A site that was cloned reports the columns in `outlast status`, which exits with 5, and can still be promoted.",
     remedy:
-      "Check whether the application depends on those digits. To keep them in later backups, allow physical backups or make the column an ordinary one. For a cloned site, make it an ordinary column on the primary and reinitialise the site, or accept the values by removing `outlast.inexact` from its MariaDB data directory.",
+      "Check whether the application depends on those values. After a replay, restore again with TZ set to the source's zone, or from a physical base backup that was taken after those writes. To keep the values in later backups, allow physical backups or make the column an ordinary one. For a cloned site, make it an ordinary column on the primary and reinitialise the site, or accept the values by removing `outlast.inexact` from its MariaDB data directory.",
   },
   LOG_NOT_REPLAYED: {
     exitCodes: [3],

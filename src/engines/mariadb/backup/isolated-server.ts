@@ -89,7 +89,10 @@ const SETTINGS: Readonly<Record<string, string>> = {
 };
 
 /** Throws RESTORED_DOES_NOT_START with the server's logged error. */
-export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<IsolatedMariadb> {
+export async function startIsolatedMariadb(
+  spec: IsolatedMariadbSpec,
+  extraSettings: MariadbServerSettings = {},
+): Promise<IsolatedMariadb> {
   const { directory: dataDirectory, programs, settings, signal } = spec;
   await using starting = new AsyncDisposableStack();
   const serverDirectory = starting.use(
@@ -100,6 +103,7 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
       ? { "slave-skip-errors": DUPLICATE_OBJECT_ERRORS, "character-set-server": "utf8mb4" }
       : dataFormatSettings(settings)),
     ...SETTINGS,
+    ...extraSettings,
     datadir: dataDirectory,
     "secure-file-priv": serverDirectory,
     "init-file": join(serverDirectory, "entry.sql"),

@@ -82,7 +82,7 @@ export async function listDumpedTables(query: MariadbRowQuery): Promise<readonly
     });
 }
 
-const textLiteral = (value: string): string => `_utf8mb4 x'${Buffer.from(value).toString("hex")}'`;
+export const textLiteral = (value: string): string => `_utf8mb4 x'${Buffer.from(value).toString("hex")}'`;
 
 export async function isTableUnchanged(
   { database, name, created }: DumpedTable,

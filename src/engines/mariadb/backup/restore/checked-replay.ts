@@ -3,8 +3,9 @@ import { type Problem, unverified } from "../../../../core/problem.ts";
 import { formatPlural } from "../../../../core/text/quantities.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { findStatementChanges, type StatementChanges } from "../binlog/statement-changes.ts";
-import type { IsolatedMariadb } from "../isolated-server.ts";
 import { autoIncrementCheck } from "./auto-increment-problems.ts";
+import { generatedValueCheck } from "./generated-value-problems.ts";
+import type { ReplayServer } from "./replay-server.ts";
 import { replayBinlogWithChecks } from "./replay.ts";
 import { storedDivisionCheck } from "./stored-division-problems.ts";
 import { timeZoneCheck } from "./time-zone-problems.ts";
@@ -17,24 +18,31 @@ export interface CheckedReplay {
 
 /** `from` is the position that was given to `setReplayStart`. */
 export function checkedReplay(
-  server: IsolatedMariadb,
+  server: ReplayServer,
   from: number,
   { choice, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
 ): CheckedReplay {
   const timeZone = timeZoneCheck(server, choice);
   const checks = [timeZone.check, autoIncrementCheck(server), storedDivisionCheck(server)];
+  const generatedValues = generatedValueCheck(server, { choice, directory, signal });
   const tableProblems: Problem[] = [];
   let replayedTo = from;
   return {
     async replayUntil(to) {
-      const range = { from: replayedTo, to };
-      tableProblems.push(...(await replayBinlogWithChecks(server, range, checks, directory, signal)));
+      await generatedValues.replay({ from: replayedTo, to }, async (step) => {
+        tableProblems.push(...(await replayBinlogWithChecks(server, step, checks, directory, signal)));
+      });
       replayedTo = to;
     },
     async problems() {
       if (replayedTo === from) return [];
       const changes = await findStatementChanges(directory, { from, to: replayedTo }, signal);
-      return [...statementProblems(changes), ...(await timeZone.problems()), ...tableProblems];
+      return [
+        ...statementProblems(changes),
+        ...(await timeZone.problems()),
+        ...tableProblems,
+        ...(await generatedValues.problems()),
+      ];
     },
   };
 }

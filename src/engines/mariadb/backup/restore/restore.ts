@@ -12,9 +12,10 @@ import { type BinlogStopPoint, stopPointAt, ambiguousIntervalAt } from "../binlo
 import { checkedReplay } from "./checked-replay.ts";
 import { deliverMariadbRestore, refuseUnsupportedDelivery } from "./deliver.ts";
 import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
-import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
+import type { IsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
 import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
+import { startReplayServer } from "./replay-server.ts";
 import { setReplayStart, endBinlogReplay, requireBinlogUpTo } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
@@ -38,11 +39,12 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
   const lastWriteAt = previousAttempt?.stage === "whole" ? previousAttempt.found : endsAt;
   const dataProblems = [...loaded.problems];
   if (loaded.log !== null) await resumableSteps.recordStage("replaying");
-  await using server = await startIsolatedMariadb(loaded);
+  const range =
+    loaded.log === null || stopPoint === null ? null : { from: loaded.log.from, to: stopPoint.position };
+  await using server = await startReplayServer(loaded, range);
   if (loaded.log !== null) {
     await setReplayStart(server, loaded.log.from);
-    if (stopPoint !== null) {
-      const range = { from: loaded.log.from, to: stopPoint.position };
+    if (range !== null) {
       const eventStatuses = await readEventStatuses(server);
       const replay = checkedReplay(server, range.from, task);
       await replay.replayUntil(range.to);

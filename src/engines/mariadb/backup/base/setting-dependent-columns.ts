@@ -1,0 +1,84 @@
+// Finds the stored generated columns whose value may depend on a session setting, such as time_zone, div_precision_increment,
+// default_week_format or lc_time_names. MariaDB computes them again when it loads a dump or applies a row event.
+import { sqlTokens } from "../../sql-tokens.ts";
+import { isRepeatableStoredColumn } from "../binlog/repeatable-expression.ts";
+import type { NamedTable } from "../binlog/rebuilt-tables.ts";
+import type { MariadbRowQuery } from "../rows/tables.ts";
+import { quoteMariadbIdentifier } from "./column-values.ts";
+import { type GeneratedColumn, mayDependOnZone, textLiteral } from "./table-rows.ts";
+
+const COLUMNS = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, EXTRA AS extra,
+  IFNULL(GENERATION_EXPRESSION, '') AS expression FROM information_schema.COLUMNS
+  WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') AND (IS_GENERATED = 'ALWAYS' OR DATA_TYPE = 'timestamp')`;
+const WITHOUT_EXPRESSION = /^(?:ROW START|ROW END|)$/;
+
+export interface StoredColumn {
+  readonly database: string;
+  readonly table: string;
+  readonly column: string;
+  readonly type: string;
+}
+
+export interface SettingDependence {
+  readonly mayDependOnZone: boolean;
+  /** Any setting, including the time zone. */
+  readonly mayDependOnSetting: boolean;
+}
+
+const tokenOf = (name: unknown) => quoteMariadbIdentifier(String(name)).toUpperCase();
+
+/** `sources` has the table's TIMESTAMP columns and its earlier generated columns, by `tokenOf`. */
+function dependenceOf(
+  column: GeneratedColumn,
+  sources: ReadonlyMap<string, SettingDependence>,
+): SettingDependence {
+  const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
+  const inherits = (kind: keyof SettingDependence) => tokens.some((token) => sources.get(token)?.[kind]);
+  const usesZone = mayDependOnZone(column, []) || inherits("mayDependOnZone");
+  return {
+    mayDependOnZone: usesZone,
+    mayDependOnSetting:
+      usesZone ||
+      inherits("mayDependOnSetting") ||
+      !isRepeatableStoredColumn(tokens) || // A division is not repeatable.
+      tokens.includes("DATE_FORMAT"), // The binlog has the locale of a statement, but not that of a row event.
+  };
+}
+
+/** Lists the stored generated columns of one table or of all. One may use another generated column, which always precedes it. */
+export async function listStoredColumns(
+  query: MariadbRowQuery,
+  only?: NamedTable,
+): Promise<(StoredColumn & SettingDependence)[]> {
+  const filter =
+    only === undefined
+      ? ""
+      : `AND TABLE_SCHEMA = ${textLiteral(only.database)} AND TABLE_NAME = ${textLiteral(only.table)}`;
+  const columns = await query(`${COLUMNS} ${filter} ORDER BY ORDINAL_POSITION`);
+  return [...Map.groupBy(columns, ({ db, owner }) => JSON.stringify([db, owner])).values()].flatMap(
+    (rows) => {
+      const sources = new Map<string, SettingDependence>();
+      for (const { name, type } of rows)
+        if (type === "timestamp")
+          sources.set(tokenOf(name), { mayDependOnZone: true, mayDependOnSetting: true });
+      return rows.flatMap((row) => {
+        const [name, type, expression] = [
+          String(row["name"]),
+          String(row["type"]),
+          String(row["expression"]),
+        ];
+        if (WITHOUT_EXPRESSION.test(expression)) return [];
+        const dependence = dependenceOf({ name, type, expression }, sources);
+        sources.set(tokenOf(name), dependence);
+        if (!String(row["extra"]).includes("STORED GENERATED")) return [];
+        return {
+          database: String(row["db"]),
+          table: String(row["owner"]),
+          column: name,
+          type,
+          ...dependence,
+        };
+      });
+    },
+  );
+}

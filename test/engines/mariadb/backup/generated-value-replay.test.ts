@@ -1,0 +1,209 @@
+// Writes rows with stored generated columns under various settings, restores the binlog, and compares the rows with the source.
+import assert from "node:assert/strict";
+import { readdir } from "node:fs/promises";
+import { test } from "node:test";
+import { isDataProblem } from "../../../../src/engines/backup/host-problems.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { type MysqlServer, provisionTestMariadb } from "../../targets/servers/mysql-server.ts";
+import { allowPhysical } from "./model/rig.ts";
+import { BINLOG_VARIANTS, rig, startServer } from "./spool-rig.ts";
+
+const ZONED = "(id int PRIMARY KEY, t timestamp NULL, day date AS (date(t)) STORED)";
+const DIVIDING = "(id int PRIMARY KEY, a int, b int, s decimal(30, 12) AS (a / b) STORED)";
+const atMidnight = (table: string, id = 1) =>
+  `INSERT INTO ${table} (id, t) VALUES (${id}, '2027-01-01 00:30:00')`;
+/** The generated columns follow one column of each storage format. */
+const WIDE = `(id int PRIMARY KEY, c1 tinyint DEFAULT 1, c2 smallint DEFAULT 2, c3 mediumint DEFAULT 3, c4 bigint DEFAULT 4,
+  c5 float DEFAULT 5, c6 double DEFAULT 6, c7 decimal(23, 11) DEFAULT 7, c8 bit(11) DEFAULT 8, c9 year DEFAULT 2009,
+  d1 date DEFAULT '2020-01-01', d2 time(3) DEFAULT '1:00', d3 datetime(5) DEFAULT '2020-01-01', d4 timestamp(1) DEFAULT now(1),
+  s1 char(3) DEFAULT 'a', s2 char(200) CHARSET utf8mb4 DEFAULT 'b', s3 varchar(9) DEFAULT 'c', s4 varchar(300) DEFAULT 'd',
+  s5 tinyblob DEFAULT 'e', s6 json DEFAULT '[]', s7 enum('x', 'y') DEFAULT 'y', s8 set('x', 'y') DEFAULT 'x,y',
+  s9 text COMPRESSED DEFAULT 'f', z1 varchar(300) COMPRESSED DEFAULT 'g', z2 point DEFAULT point(1, 2), z3 inet6 DEFAULT '::1',
+  z4 uuid DEFAULT uuid(), absent int, hidden int INVISIBLE DEFAULT 1, t timestamp NULL, day date AS (date(t)) STORED,
+  label text AS (concat(t)) STORED)`;
+
+interface Scenario {
+  readonly settings?: readonly string[];
+  /** The system time zones of the source and of the restore. */
+  readonly zones: readonly [string, string];
+  readonly base: readonly string[];
+  /** These run after the base backup, each in its own session. */
+  readonly steps: readonly (readonly string[])[];
+}
+
+async function restoreAfter(workload: string, { settings = [], zones, base, steps }: Scenario) {
+  process.env["TZ"] = zones[0];
+  await using server = await startServer(settings);
+  await using archiver = await rig.follow(server, workload);
+  await archiver.archiveBatch();
+  await server.sql("USE shop", ...base);
+  if (workload === "full") await allowPhysical(server);
+  await rig.take(server, workload);
+  for (const step of steps) await server.sql("USE shop", ...step);
+  await archiver.archiveBatch();
+  const choice = chooseBackup(await rig.records(workload), { kind: "latest" });
+  assert.ok("backup" in choice);
+  process.env["TZ"] = zones[1];
+  const { problems = [], run, directory } = await rig.restore(choice);
+  const leftovers = (await readdir(directory)).filter((name) => /\.(?:\d{6}|index|state|idx)$/.test(name));
+  assert.deepEqual(leftovers, []);
+  await using copy = await run();
+  assert.deepEqual(
+    await copy.sql("SELECT @@gtid_current_pos AS gtid, @@log_bin AS logs"),
+    await server.sql("SELECT @@gtid_current_pos AS gtid, 0 AS logs"),
+  );
+  const different: string[] = [];
+  for (const { Tables_in_shop: table } of await server.sql("SHOW TABLES FROM shop")) {
+    const rowsOf = async ({ sql }: Pick<MysqlServer, "sql">) =>
+      JSON.stringify(await sql("SET time_zone = '+00:00'", `SELECT * FROM shop.\`${String(table)}\``));
+    if ((await rowsOf(server)) !== (await rowsOf(copy))) different.push(String(table));
+  }
+  for (const { code, cause } of problems) assert.equal(code, "GENERATED_VALUES_DIFFER", cause);
+  const columnsWith = (wanted: string) =>
+    problems
+      .filter(({ severity }) => severity === wanted)
+      .map(({ cause }) => /`shop`\.(\S+)/.exec(cause)?.[1]?.replaceAll("`", "") ?? cause)
+      .sort();
+  assert.equal(problems.filter(isDataProblem).length, columnsWith("unknown").length);
+  return { different: different.sort(), reported: columnsWith("unknown"), warned: columnsWith("warning") };
+}
+
+/** MariaDB 10.11 applies the logged values, unless the table has a UNIQUE key USING HASH. */
+const keepsLoggedValues = (await provisionTestMariadb()).version.startsWith("10.11.");
+const EXACT = { different: [], reported: [], warned: [] };
+
+function assertResult(
+  result: object,
+  ifRecomputed: Partial<Record<keyof typeof EXACT, readonly string[]>>,
+): void {
+  assert.deepEqual(result, keepsLoggedValues ? EXACT : { ...EXACT, ...ifRecomputed });
+}
+
+test("a date that was computed in another system time zone is reported", async () => {
+  const result = await restoreAfter("system", {
+    zones: ["Europe/Berlin", "UTC"],
+    base: [`CREATE TABLE ev ${ZONED}`, `CREATE TABLE noon ${ZONED}`],
+    steps: [[atMidnight("ev"), "INSERT INTO noon (id, t) VALUES (1, '2027-01-01 12:00')"]],
+  });
+  assertResult(result, { different: ["ev"], reported: ["ev.day"] });
+});
+
+test("a table that the binlog creates is checked", async () => {
+  const result = await restoreAfter("created", {
+    settings: ["server-id=4294967294"], // The replaying server prefers this ID.
+    zones: ["UTC", "UTC"],
+    base: [],
+    steps: [
+      [`CREATE TABLE ev ${ZONED}`, `CREATE TABLE iso ${DIVIDING}`],
+      ["SET time_zone = '+09:00'", atMidnight("ev")],
+      ["SET div_precision_increment = 12", "INSERT INTO iso (id, a, b) VALUES (1, 1, 7)"],
+    ],
+  });
+  assertResult(result, { different: ["ev", "iso"], reported: ["ev.day", "iso.s"] });
+});
+
+test("a column that depends on the zone only after an ALTER TABLE is checked", async () => {
+  const result = await restoreAfter("converted", {
+    zones: ["UTC", "UTC"],
+    base: [`CREATE TABLE ev ${ZONED.replace("timestamp", "datetime")}`],
+    steps: [["ALTER TABLE ev MODIFY t timestamp NULL"], ["SET time_zone = '+09:00'", atMidnight("ev")]],
+  });
+  assertResult(result, { different: ["ev"], reported: ["ev.day"] });
+});
+
+test("the replay uses the source's default_time_zone", async () => {
+  const result = await restoreAfter("default", {
+    settings: ["default-time-zone=+09:00"],
+    zones: ["UTC", "UTC"],
+    base: [`CREATE TABLE ev ${ZONED}`],
+    steps: [[atMidnight("ev")]],
+  });
+  assertResult(result, EXACT);
+});
+
+test("an UPDATE whose values the binlog lacks is reported in another system time zone, if the column depends on it", async () => {
+  const result = await restoreAfter("updated", {
+    zones: ["Europe/Berlin", "UTC"],
+    base: [
+      `CREATE TABLE ev ${ZONED}`,
+      `CREATE TABLE iso ${DIVIDING}`,
+      "INSERT INTO ev (id) VALUES (1)",
+      "INSERT INTO iso (id) VALUES (1)",
+    ],
+    steps: [["UPDATE ev SET t = '2027-01-01 00:30'", "UPDATE iso SET a = 1, b = 7"]],
+  });
+  assertResult(result, { different: ["ev"], reported: ["ev.day"], warned: ["iso.s"] });
+});
+
+const TABLES = {
+  plain: ZONED,
+  wide: WIDE,
+  hashed: ZONED.replace("STORED", "STORED, b blob, UNIQUE (b)"),
+  history: `${ZONED} WITH SYSTEM VERSIONING`,
+  split: `${ZONED} PARTITION BY HASH (id) PARTITIONS 2`,
+};
+const changes = (table: string, id: number) => [
+  `${atMidnight(table, id)}, (${id + 1}, NULL), (${id + 2}, '2027-02-01')`,
+  `UPDATE ${table} SET t = t + INTERVAL 1 DAY`,
+  `UPDATE ${table} SET id = -id WHERE id = ${id}`,
+  `REPLACE INTO ${table} (id, t) VALUES (${id + 1}, '2027-03-01'), (${id + 3}, '2027-04-01')`,
+  `${atMidnight(table, id + 3)} ON DUPLICATE KEY UPDATE t = '2027-05-01'`,
+  `DELETE FROM ${table} WHERE id = ${id + 2}`,
+];
+const VARIANTS = {
+  full: [],
+  minimal: ["binlog-row-image=MINIMAL"],
+  compressed: ["binlog-row-image=NOBLOB", ...(await BINLOG_VARIANTS["compression and no checksums"]())],
+};
+
+for (const [variant, settings] of Object.entries(VARIANTS))
+  test(`only the writes under other settings are reported, with migrations and ${variant} row images`, async () => {
+    const tables = Object.entries(TABLES).flatMap(([name, definition]) =>
+      [name, `${name}_other`].map((table) => ({ table, definition })),
+    );
+    const result = await restoreAfter(variant, {
+      settings,
+      zones: ["Europe/Berlin", "Europe/Berlin"],
+      base: [
+        ...tables.map(({ table, definition }) => `CREATE TABLE ${table} ${definition}`),
+        `CREATE TABLE iso ${DIVIDING}`,
+        "CREATE TABLE computed (id int, t timestamp NULL, day date AS (date(t)) VIRTUAL, next int AS (id + 1) STORED)",
+      ],
+      steps: [
+        ...tables.map(({ table }) => [
+          ...changes(table, 10),
+          "SET system_versioning_alter_history = KEEP",
+          `ALTER TABLE ${table} ADD front int FIRST, ADD back int`,
+          ...changes(table, 20),
+          `RENAME TABLE ${table} TO moved`,
+          "XA START 'x'",
+          ...changes("moved", 30),
+          ...["END", "PREPARE", "COMMIT"].map((verb) => `XA ${verb} 'x'`),
+          `RENAME TABLE moved TO ${table}`,
+          "FLUSH BINARY LOGS",
+        ]),
+        ["INSERT INTO iso (id, a, b) VALUES (1, 1, 7), (2, 2, 3)", "UPDATE iso SET b = 11"],
+        ["CREATE TABLE light LIKE plain", "ALTER TABLE light ENGINE = MyISAM", ...changes("light", 10)],
+        ["CREATE TABLE selected (day date AS (date(t)) STORED) SELECT id, t FROM plain"],
+        ["SET GLOBAL log_bin_trust_function_creators = ON", "CREATE FUNCTION f() RETURNS int RETURN 1"],
+        [
+          "SET time_zone = '+09:00'",
+          atMidnight("computed"),
+          ...Object.keys(TABLES).map((name) => atMidnight(`${name}_other`, 41)),
+        ],
+      ],
+    });
+    const hashed = { ...EXACT, different: ["hashed_other"], reported: ["hashed_other.day"] };
+    if (keepsLoggedValues) return assert.deepEqual(result, hashed);
+    assertResult(result, {
+      warned:
+        "hashed.day history.day iso.s light.day moved.day moved.label plain.day split.day wide.day wide.label".split(
+          " ",
+        ),
+      different: ["hashed_other", "history_other", "plain_other", "split_other", "wide_other"],
+      reported:
+        "hashed_other.day history_other.day plain_other.day split_other.day wide_other.day wide_other.label".split(
+          " ",
+        ),
+    });
+  });
