@@ -4,8 +4,7 @@
 //   non-transactional tables         are locked before the snapshot starts, and read before the lock is released
 //   rows that are stored elsewhere   are left out, because loading them would write to that other place
 //   history by transaction ID        is left out, because it refers to the source's own transactions
-//   zone-dependent stored columns    are computed again in UTC
-//   stored divisions                 are computed again, and compared by checksum after the load (changed-columns.ts)
+//   setting-dependent stored columns are computed again in UTC, and compared by checksum after the load (changed-columns.ts)
 //   invalid views                    are written as files (invalid-views.ts)
 //   prepared XA transactions         are replayed from the source's binlog (clone-dump.ts)
 import { createReadStream, createWriteStream } from "node:fs";
@@ -20,14 +19,9 @@ import {
   type DumpSource,
   openDumpSnapshot,
 } from "../backup/base/consistent-snapshot.ts";
-import {
-  type ColumnChecksum,
-  listStoredDivisions,
-  readColumnChecksum,
-  type StoredDivision,
-} from "../backup/base/stored-divisions.ts";
+import { listSettingDependentColumns, type StoredColumn } from "../backup/base/setting-dependent-columns.ts";
+import { type ColumnChecksum, readColumnChecksum } from "../backup/base/stored-divisions.ts";
 import { type DumpedTable, dumpTableRows } from "../backup/base/table-rows.ts";
-import { zoneMismatchQuery } from "../backup/base/unsupported-tables.ts";
 import { dumpTableKey } from "../backup/restore/resume-dump.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { destroyMysqlConnection, queryMysql } from "../target/connect.ts";
@@ -36,7 +30,7 @@ import { readInvalidViews } from "./invalid-views.ts";
 export interface CloneSnapshot extends DumpSnapshot {
   /** Grows as the tables are read. */
   readonly inexactData: readonly string[];
-  /** The checksums of the stored divisions. Grows likewise. */
+  /** The checksums of the stored columns that may depend on a setting. Grows likewise. */
   readonly checksums: readonly ColumnChecksum[];
 }
 
@@ -57,14 +51,14 @@ export async function openCloneSnapshot(
   const files = new Map<string, string>();
   const inexactData: string[] = [];
   const checksums: ColumnChecksum[] = [];
-  let divisions: readonly StoredDivision[] = [];
-  const divisionsOf = ({ database, name }: DumpedTable) =>
-    divisions.filter((division) => division.database === database && division.table === name);
+  let checksummed: readonly StoredColumn[] = [];
+  const checksummedOf = ({ database, name }: DumpedTable) =>
+    checksummed.filter((stored) => stored.database === database && stored.table === name);
 
   /** `query` must see the rows that were dumped. */
   async function recordChecksums(table: DumpedTable, query: MariadbRowQuery): Promise<void> {
-    for (const division of divisionsOf(table)) {
-      const column = { ...division, isVersioned: table.isVersioned };
+    for (const stored of checksummedOf(table)) {
+      const column = { ...stored, isVersioned: table.isVersioned };
       checksums.push({ ...column, checksum: await readColumnChecksum(column, query) });
     }
   }
@@ -73,8 +67,8 @@ export async function openCloneSnapshot(
   async function underLock<T>(tables: readonly DumpedTable[], start: () => Promise<T>): Promise<T> {
     files.clear();
     checksums.length = 0;
-    divisions = await listStoredDivisions(source.query);
-    if (divisions.length > 0) expectSilence(); // Each checksum scans a table, here and after the load, and writes nothing.
+    checksummed = await listSettingDependentColumns(source.query);
+    if (checksummed.length > 0) expectSilence(); // Each checksum scans a table, here and after the load, and writes nothing.
     const locked = tables.filter(needsLock);
     if (locked.length === 0) return await start();
     const client = await source.connect();
@@ -119,11 +113,6 @@ export async function openCloneSnapshot(
   async function* inserts(table: DumpedTable): AsyncGenerator<Buffer> {
     if (STORED_ELSEWHERE.test(table.engine)) return;
     const name = `${table.database}.${table.name}`;
-    // A checksum also shows a difference that is due to the time zone.
-    const checksummed = new Set(divisionsOf(table).map(({ column }) => column));
-    for (const column of table.zoneDependentColumns)
-      if (!checksummed.has(column.name) && (await source.query(zoneMismatchQuery(table, column))).length > 0)
-        inexactData.push(`the time-zone dependent values of ${name}.${column.name}`);
     const file = files.get(keyOf(table));
     if (file !== undefined) return yield* createReadStream(file);
     const hasForeignHistory = table.columns.some(

@@ -19,6 +19,21 @@ const create = (table: string, column: string, options = "") => [
 ];
 const choiceOf = (backup: BackupRecord) => ({ backup, logs: [], to: null });
 
+test("a stored column that depends on the time zone through a virtual one is reported if the load changes it", async () => {
+  await using server = await startServer();
+  const dated = (table: string, zone: string) => [
+    `CREATE TABLE ${table} (t timestamp NULL, v datetime AS (t) VIRTUAL, x date AS (date(v)) STORED)`,
+    `SET time_zone = '${zone}'`,
+    `INSERT INTO ${table} (t) VALUES ('2027-01-01 00:30')`,
+  ];
+  await server.sql("USE shop", ...dated("london", "+00:00"), ...dated("tokyo", "+09:00"));
+  const { problems = [] } = await rig.restore(choiceOf(await rig.take(server, "indirect")));
+  assert.deepEqual(
+    problems.map(({ code, cause }) => [code, /`shop`\S+/.exec(cause)?.[0]]),
+    [["GENERATED_VALUES_DIFFER", "`shop`.`tokyo`.`x`"]],
+  );
+});
+
 test("exactly the stored divisions that a load changes are reported", async () => {
   await using server = await startServer(["div-precision-increment=6"]);
   const types = ["char(60)", "double", "float", "decimal(40, 30)", "decimal(9, 2)", "int"];

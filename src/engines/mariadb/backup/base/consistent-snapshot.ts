@@ -15,7 +15,8 @@ import { locatePreparedXa, preparedXaAt, type PreparedXaEvents } from "./prepare
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
-import { checksumComment, listStoredDivisions, type StoredDivision } from "./stored-divisions.ts";
+import { listSettingDependentColumns, type StoredColumn } from "./setting-dependent-columns.ts";
+import { checksumComment } from "./stored-divisions.ts";
 import { type DumpedTable, dumpTableRows, isTableUnchanged, listDumpedTables } from "./table-rows.ts";
 import { refuseZoneDependentColumns } from "./unsupported-tables.ts";
 
@@ -116,7 +117,7 @@ export async function openDumpSnapshot(
     ) ?? start());
     const tables = await listDumpedTables(source.query);
     const columns = await readExactColumns(tables, source.query);
-    const divisions = clone === undefined ? await listStoredDivisions(source.query) : [];
+    const checksummed = clone === undefined ? await listSettingDependentColumns(source.query) : [];
     const preloadedRows = new Map<DumpedTable, Buffer[]>();
     for (const table of tables)
       if (table.database === "mysql" && READ_FIRST.has(table.name))
@@ -133,7 +134,7 @@ export async function openDumpSnapshot(
         omittedViews: schemaAfter.omittedViews,
         preparedXa,
         async *inserts(table) {
-          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, divisions, clone);
+          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, checksummed, clone);
         },
         [Symbol.dispose]: () => resources.dispose(),
       };
@@ -151,14 +152,14 @@ async function* readTable(
   client: MysqlConnection,
   query: MariadbRowQuery,
   source: DumpSource,
-  divisions: readonly StoredDivision[] = [],
+  checksummed: readonly StoredColumn[] = [],
   clone?: CloneAllowances,
 ): AsyncGenerator<Buffer> {
   await refuseZoneDependentColumns(table, query, source.displayName);
   yield* dumpTableRows(table, client);
-  for (const division of divisions)
-    if (division.database === table.database && division.table === table.name)
-      yield await checksumComment({ ...division, isVersioned: table.isVersioned }, query);
+  for (const column of checksummed)
+    if (column.database === table.database && column.table === table.name)
+      yield await checksumComment({ ...column, isVersioned: table.isVersioned }, query);
   await clone?.afterRows(table, query);
   // The metadata lock is still held. A table that was renamed into this one's place would have given its own rows.
   if (!(await isTableUnchanged(table, source.query)))

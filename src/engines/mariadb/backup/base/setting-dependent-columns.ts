@@ -82,3 +82,8 @@ export async function listStoredColumns(
     },
   );
 }
+
+export const listSettingDependentColumns = async (query: MariadbRowQuery): Promise<StoredColumn[]> =>
+  (await listStoredColumns(query))
+    .filter(({ mayDependOnSetting }) => mayDependOnSetting)
+    .map(({ database, table, column, type }) => ({ database, table, column, type }));

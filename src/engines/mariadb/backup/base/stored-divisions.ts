@@ -1,5 +1,6 @@
-// Finds the stored generated columns that hold the result of a division, and checks them after a dump is loaded. The load computes them
-// again, and nothing tells under which div_precision_increment a row was written. So a dump has their checksums, in comments.
+// Checks the stored generated columns that may depend on a setting (setting-dependent-columns.ts) after a dump is loaded. The load computes
+// them again, and nothing tells under which settings a row was written. So a dump has their checksums, in comments.
+// Also finds the columns that divide, which a statement in the binlog can change by rebuilding their table.
 import * as z from "zod";
 import { failing, type Problem } from "../../../../core/problem.ts";
 import { sqlTokens } from "../../sql-tokens.ts";
@@ -76,8 +77,8 @@ export async function changedDivisionProblems(
     problems.push(
       failing(
         "GENERATED_VALUES_DIFFER",
-        `the stored generated column ${name} has other values than the original ones: loading the dump computed its division again, under the source's global div_precision_increment`,
-        "check whether the application depends on those digits; to keep them in later backups, allow physical backups (docs/how-to/backup.md#mariadb) or make it an ordinary column",
+        `the stored generated column ${name} has other values than the original ones: loading the dump computed it again, in UTC and under the source's global div_precision_increment, default_week_format and lc_time_names`,
+        "check whether the application depends on those values; to keep them in later backups, allow physical backups (docs/how-to/backup.md#mariadb) or make it an ordinary column",
       ),
     );
   }
