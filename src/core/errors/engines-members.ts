@@ -293,7 +293,7 @@ export const ENGINES_MEMBERS_ERRORS = {
     meaning:
       "A MariaDB primary has a MEMORY table, which stops replication on any replica that restarts, or a table that a clone cannot reproduce exactly: one that is system-versioned by transaction ID, has a `DATA DIRECTORY`, or has a stored generated column that depends on the time zone.",
     remedy:
-      "Change the table on the primary as the message says, then reinitialise any replica that has stopped or was cloned meanwhile.",
+      "Change the table on the primary as the message says, then reinitialise any replica that has stopped or lacks data. After changing a generated column, reinitialise every replica.",
   },
   ROOM_NOT_GIVEN: {
     exitCodes: [],

@@ -34,9 +34,9 @@ export const RESTORE_ERRORS = {
   GENERATED_VALUES_DIFFER: {
     exitCodes: [1, 5],
     meaning:
-      "MariaDB computed a stored generated column again, under other settings than those of the session that wrote the row, such as time_zone or div_precision_increment. A restore has delivered the data. It exits with 1 if the column's checksum in a dump differs. It exits with 5 if a binlog replay wrote other values than the binlog has, could not compare them, or updated a zone-dependent column in another time zone than the source's. It only warns if the binlog lacks the values of updated rows and nothing suggests other settings. A site that was cloned reports the columns in `outlast status`, which exits with 5, and can still be promoted.",
+      "MariaDB computed a stored generated column again, under other settings than those of the session that wrote the row, such as time_zone or div_precision_increment. A restore has delivered the data. It exits with 1 if the column's checksum in a dump differs. It exits with 5 if a binlog replay wrote other values than the binlog has or could not compare them, as for an update on MariaDB 11.8. A replica whose clone or background comparison found such a difference reports it in `outlast status`, which exits with 5, and can still be promoted.",
     remedy:
-      "Check whether the application depends on those values. After a replay, restore again with TZ set to the source's zone, or from a physical base backup that was taken after those writes. To keep the values in later backups, allow physical backups or make the column an ordinary one. For a cloned site, make it an ordinary column on the primary and reinitialise the site, or accept the values by removing `outlast.inexact` from its MariaDB data directory.",
+      "Check whether the application depends on those values. After a replay, restore again with TZ set to the source's zone, or from a physical base backup that was taken after those writes. To keep the values in later backups, allow physical backups or make the column an ordinary one. For a replica, make it an ordinary column on the primary and reinitialise every replica, or rebuild the table on the primary under the global settings. Removing `outlast.inexact` dismisses only a clone's report.",
   },
   LOG_NOT_REPLAYED: {
     exitCodes: [3],

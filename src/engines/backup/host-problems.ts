@@ -9,9 +9,8 @@ const DATA_PROBLEMS = new Set<ErrorCode>([
   "GENERATED_VALUES_DIFFER",
 ]);
 
-/** Whether the problem casts doubt on the restored data. A warning does not, nor does a problem of the host that restores. */
-export const isDataProblem = ({ code, severity }: Problem): boolean =>
-  DATA_PROBLEMS.has(code) && severity !== "warning";
+/** Whether the problem concerns the restored data, and not the host that restores. */
+export const isDataProblem = ({ code }: Problem): boolean => DATA_PROBLEMS.has(code);
 
 /** A copy is for reading what it can offer, as before a restore of rows, so its problems are only warnings, unless data may be missing. */
 export const withSeverityForUse = (

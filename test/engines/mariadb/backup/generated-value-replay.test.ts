@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { test } from "node:test";
-import { isDataProblem } from "../../../../src/engines/backup/host-problems.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { type MysqlServer, provisionTestMariadb } from "../../targets/servers/mysql-server.ts";
 import { allowPhysical } from "./model/rig.ts";
@@ -59,18 +58,18 @@ async function restoreAfter(workload: string, { settings = [], zones, base, step
     if ((await rowsOf(server)) !== (await rowsOf(copy))) different.push(String(table));
   }
   for (const { code, cause } of problems) assert.equal(code, "GENERATED_VALUES_DIFFER", cause);
-  const columnsWith = (wanted: string) =>
+  const columnsWith = (isUnlogged: boolean) =>
     problems
-      .filter(({ severity }) => severity === wanted)
+      .filter(({ cause }) => cause.includes("updated rows") === isUnlogged)
       .map(({ cause }) => /`shop`\.(\S+)/.exec(cause)?.[1]?.replaceAll("`", "") ?? cause)
       .sort();
-  assert.equal(problems.filter(isDataProblem).length, columnsWith("unknown").length);
-  return { different: different.sort(), reported: columnsWith("unknown"), warned: columnsWith("warning") };
+  for (const { severity } of problems) assert.equal(severity, "unknown");
+  return { different: different.sort(), reported: columnsWith(false), unlogged: columnsWith(true) };
 }
 
 /** MariaDB 10.11 applies the logged values, unless the table has a UNIQUE key USING HASH. */
 const keepsLoggedValues = (await provisionTestMariadb()).version.startsWith("10.11.");
-const EXACT = { different: [], reported: [], warned: [] };
+const EXACT = { different: [], reported: [], unlogged: [] };
 
 function assertResult(
   result: object,
@@ -121,18 +120,22 @@ test("the replay uses the source's default_time_zone", async () => {
   assertResult(result, EXACT);
 });
 
-test("an UPDATE whose values the binlog lacks is reported in another system time zone, if the column depends on it", async () => {
+test("an UPDATE whose values the binlog lacks is reported if the column uses a setting", async () => {
   const result = await restoreAfter("updated", {
     zones: ["Europe/Berlin", "UTC"],
     base: [
       `CREATE TABLE ev ${ZONED}`,
       `CREATE TABLE iso ${DIVIDING}`,
+      "CREATE TABLE names (n text, sound text AS (soundex(n)) STORED)",
+      "INSERT INTO names (n) VALUES ('a')",
       "INSERT INTO ev (id) VALUES (1)",
       "INSERT INTO iso (id) VALUES (1)",
     ],
-    steps: [["UPDATE ev SET t = '2027-01-01 00:30'", "UPDATE iso SET a = 1, b = 7"]],
+    steps: [
+      ["UPDATE ev SET t = '2027-01-01 00:30'", "UPDATE iso SET a = 1, b = 7", "UPDATE names SET n = 'b'"],
+    ],
   });
-  assertResult(result, { different: ["ev"], reported: ["ev.day"], warned: ["iso.s"] });
+  assertResult(result, { different: ["ev"], unlogged: ["ev.day", "iso.s"] });
 });
 
 const TABLES = {
@@ -196,7 +199,7 @@ for (const [variant, settings] of Object.entries(VARIANTS))
     const hashed = { ...EXACT, different: ["hashed_other"], reported: ["hashed_other.day"] };
     if (keepsLoggedValues) return assert.deepEqual(result, hashed);
     assertResult(result, {
-      warned:
+      unlogged:
         "hashed.day history.day iso.s light.day moved.day moved.label plain.day split.day wide.day wide.label".split(
           " ",
         ),

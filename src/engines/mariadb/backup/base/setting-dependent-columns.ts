@@ -11,6 +11,15 @@ const COLUMNS = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS 
   IFNULL(GENERATION_EXPRESSION, '') AS expression FROM information_schema.COLUMNS
   WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') AND (IS_GENERATED = 'ALWAYS' OR DATA_TYPE = 'timestamp')`;
 const WITHOUT_EXPRESSION = /^(?:ROW START|ROW END|)$/;
+/** They read default_week_format, lc_time_names or block_encryption_mode, which a row event lacks. Current versions refuse most in a new stored column. */
+const SETTING_FUNCTIONS = new Set([
+  "WEEK",
+  "DAYNAME",
+  "MONTHNAME",
+  "DATE_FORMAT",
+  "AES_ENCRYPT",
+  "AES_DECRYPT",
+]);
 
 export interface StoredColumn {
   readonly database: string;
@@ -20,8 +29,9 @@ export interface StoredColumn {
 }
 
 export interface SettingDependence {
-  readonly mayDependOnZone: boolean;
-  /** Any setting, including the time zone. */
+  /** It uses the time zone, a division or one of `SETTING_FUNCTIONS`. */
+  readonly usesSetting: boolean;
+  /** That, or it uses a function that is not known to be repeatable. */
   readonly mayDependOnSetting: boolean;
 }
 
@@ -34,14 +44,13 @@ function dependenceOf(
 ): SettingDependence {
   const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
   const inherits = (kind: keyof SettingDependence) => tokens.some((token) => sources.get(token)?.[kind]);
-  const usesZone = mayDependOnZone(column, []) || inherits("mayDependOnZone");
+  const usesSetting =
+    mayDependOnZone(column, []) ||
+    inherits("usesSetting") ||
+    tokens.some((token) => token === "/" || SETTING_FUNCTIONS.has(token));
   return {
-    mayDependOnZone: usesZone,
-    mayDependOnSetting:
-      usesZone ||
-      inherits("mayDependOnSetting") ||
-      !isRepeatableStoredColumn(tokens) || // A division is not repeatable.
-      tokens.includes("DATE_FORMAT"), // The binlog has the locale of a statement, but not that of a row event.
+    usesSetting,
+    mayDependOnSetting: usesSetting || inherits("mayDependOnSetting") || !isRepeatableStoredColumn(tokens),
   };
 }
 
@@ -59,8 +68,7 @@ export async function listStoredColumns(
     (rows) => {
       const sources = new Map<string, SettingDependence>();
       for (const { name, type } of rows)
-        if (type === "timestamp")
-          sources.set(tokenOf(name), { mayDependOnZone: true, mayDependOnSetting: true });
+        if (type === "timestamp") sources.set(tokenOf(name), { usesSetting: true, mayDependOnSetting: true });
       return rows.flatMap((row) => {
         const [name, type, expression] = [
           String(row["name"]),

@@ -24,7 +24,7 @@ export function checkedReplay(
 ): CheckedReplay {
   const timeZone = timeZoneCheck(server, choice);
   const checks = [timeZone.check, autoIncrementCheck(server), storedDivisionCheck(server)];
-  const generatedValues = generatedValueCheck(server, { choice, directory, signal });
+  const generatedValues = generatedValueCheck(server, { directory, signal });
   const tableProblems: Problem[] = [];
   let replayedTo = from;
   return {
@@ -41,7 +41,7 @@ export function checkedReplay(
         ...statementProblems(changes),
         ...(await timeZone.problems()),
         ...tableProblems,
-        ...(await generatedValues.problems()),
+        ...generatedValues.problems(),
       ];
     },
   };

@@ -4,11 +4,10 @@
 // The replay runs in steps, and no DDL follows a row event within a step. After a step, the server therefore has the table definitions
 // of all its rows. The values of each stored column in the archived binlog are then compared with those in the server's own.
 //
-// MariaDB 11.8 logs the values of an INSERT, but not those of an UPDATE. Such a row is unverified if the system time zones suggest a
-// difference. Otherwise it causes a warning, because a problem would fail every restore test of a database that updates the table.
+// MariaDB 11.8 logs the values of an INSERT, but not those of an UPDATE. Such a row is unverified if its column uses a setting.
 import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
-import { type Problem, unverified, warning } from "../../../../core/problem.ts";
+import { type Problem, unverified } from "../../../../core/problem.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { listStoredColumns, type SettingDependence } from "../base/setting-dependent-columns.ts";
@@ -27,7 +26,6 @@ import { compareWrittenValues, readWrittenValues } from "../binlog/written-value
 import { GTID_EVENT } from "../binlog/stop-points.ts";
 import { errorNumberOf } from "../isolated-server.ts";
 import { REPLAY_BINLOG_BASENAME, type ReplayServer, removeReplayBinlog } from "./replay-server.ts";
-import { systemZoneMismatch } from "./time-zone-problems.ts";
 
 /** In the body of a GTID event. */
 const [GTID_FLAGS_AT, DDL_FLAG] = [12, 0x20];
@@ -65,14 +63,12 @@ const quoted = ({ database, table }: NamedTable) =>
 const isRefusal = (cause: unknown): cause is OutlastError =>
   cause instanceof OutlastError && errorNumberOf(cause.failure.cause ?? {}) > 0;
 
-/** The applier takes its zone from the global one. Returns false if the server does not know the zone. */
-async function setGlobalTimeZone({ query }: ReplayServer, zone: string): Promise<boolean> {
+/** The applier takes its zone from the global one. If the server does not know the zone, the comparison reports the effect. */
+async function setGlobalTimeZone({ query }: ReplayServer, zone: string): Promise<void> {
   try {
     await query(`SET GLOBAL time_zone = ${textLiteral(zone)}`);
-    return true;
   } catch (cause) {
-    if (isRefusal(cause)) return false;
-    throw cause;
+    if (!isRefusal(cause)) throw cause;
   }
 }
 
@@ -99,15 +95,12 @@ async function readCheckedColumns(
   }
 }
 
-/** `zoneDoubt` continues a sentence about the source's zone, if the replay may have used another one. */
-function unloggedValuesProblem({ name, mayDependOnZone }: CheckedColumn, zoneDoubt: string | null): Problem {
-  const cause = `the replay computed the stored generated column ${name} again, and the binlog lacks the original values of updated rows`;
-  if (mayDependOnZone && zoneDoubt !== null)
-    return unverified(CODE, `${cause}; they depend on the source's time zone, ${zoneDoubt}`, REMEDY);
-  const remedy =
-    "the values are correct if no session changed time_zone, div_precision_increment or a similar setting; otherwise check the column, and make it an ordinary one on the source";
-  return warning(CODE, cause, remedy);
-}
+const unloggedValuesProblem = (name: string): Problem =>
+  unverified(
+    CODE,
+    `the replay computed the stored generated column ${name} again, and the binlog lacks the original values of updated rows`,
+    "the values are correct if the updating sessions used the source's global settings, and this host has the source's time zone; to make restores verifiable, make it a virtual or an ordinary column on the source",
+  );
 
 async function binlogEnd({ query }: ReplayServer): Promise<number> {
   const [status] = await query("SHOW MASTER STATUS");
@@ -120,16 +113,15 @@ export interface GeneratedValueCheck {
   /** Calls `replayStep` for consecutive parts of the range. */
   replay(range: BinlogRange, replayStep: (step: BinlogRange) => Promise<void>): Promise<void>;
   /** Has each column once. */
-  problems(): Promise<Problem[]>;
+  problems(): Problem[];
 }
 
 export function generatedValueCheck(
   server: ReplayServer,
-  { choice, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
+  { directory, signal }: Pick<RestoreTask, "directory" | "signal">,
 ): GeneratedValueCheck {
   const causes = new Map<string, string>();
-  const incomplete = new Map<string, CheckedColumn>();
-  let isZoneKnown = true;
+  const incomplete = new Set<string>();
   const archived = (range: BinlogRange) =>
     eventsInRange((file) => join(directory, archivedBinlogName(file)), range, signal);
   const replayed = (range: BinlogRange) =>
@@ -155,7 +147,7 @@ export function generatedValueCheck(
     const computed = await readWrittenValues(replayed(written), columnsOf, onUndecodable);
     for (const [column, values] of original) {
       const result = compareWrittenValues(values, computed.get(column));
-      if (result === "incomplete") incomplete.set(column.name, column);
+      if (result === "incomplete" && column.usesSetting) incomplete.add(column.name);
       if (result === "different")
         causes.set(
           column.name,
@@ -164,18 +156,13 @@ export function generatedValueCheck(
     }
   }
 
-  async function zoneDoubt(): Promise<string | null> {
-    if (server.sourceTimeZone === undefined) return (await systemZoneMismatch(server, choice))?.why ?? null;
-    return isZoneKnown ? null : `which the restored server does not know (${server.sourceTimeZone})`;
-  }
-
   return {
     async replay(range, replayStep) {
       if (server.unusedServerId === null) return await replayStep(range);
       // The applier skips an event with its own ID, and does not stop at one. The relay log that setReplayStart opened begins with such
       // an event, and a replay to the end of the archive must stop there, so the ID changes only now.
       await server.query(`SET GLOBAL server_id = ${server.unusedServerId}`);
-      isZoneKnown = await setGlobalTimeZone(server, server.sourceTimeZone ?? "SYSTEM");
+      await setGlobalTimeZone(server, server.sourceTimeZone ?? "SYSTEM");
       for await (const step of stepsOf(archived(range), range)) {
         const from = await binlogEnd(server);
         await replayStep(step);
@@ -186,12 +173,11 @@ export function generatedValueCheck(
       }
       await setGlobalTimeZone(server, "SYSTEM"); // Validation queries run as on a server without the check.
     },
-    async problems() {
-      const unlogged = [...incomplete.values()].filter(({ name }) => !causes.has(name));
-      const doubt = unlogged.length === 0 ? null : await zoneDoubt();
+    problems() {
+      const unlogged = [...incomplete].filter((name) => !causes.has(name));
       return [
         ...[...causes.values()].map((cause) => unverified(CODE, cause, REMEDY)),
-        ...unlogged.map((column) => unloggedValuesProblem(column, doubt)),
+        ...unlogged.map(unloggedValuesProblem),
       ];
     },
   };

@@ -38,21 +38,11 @@ function zoneMismatch(recorded: readonly (string | undefined)[], local: string) 
   };
 }
 
-/** Returns null if the source's system time zone is known to have the rules of the restored server's. */
-export async function systemZoneMismatch(
-  { query }: IsolatedMariadb,
-  { backup, logs }: RestoreTask["choice"],
-) {
-  const recorded = [backup, ...logs].map(({ systemTimeZone }) => systemTimeZone);
-  return zoneMismatch(recorded, await readSystemTimeZone(query));
-}
-
 /** `check` counts the statements during the replay, and `problems` reports them together afterwards. */
 export function timeZoneCheck(
   server: IsolatedMariadb,
-  choice: RestoreTask["choice"],
+  { backup, logs }: RestoreTask["choice"],
 ): { readonly check: StatementCheck; problems(): Promise<Problem[]> } {
-  const { backup, logs } = choice;
   let [count, firstGtid] = [0, ""];
   const files = new Set<number>();
   async function hasUnobservedFile(): Promise<boolean> {
@@ -72,8 +62,10 @@ export function timeZoneCheck(
     },
     async problems() {
       if (count === 0) return [];
+      const recorded = [backup, ...logs].map(({ systemTimeZone }) => systemTimeZone);
       const mismatch =
-        (await systemZoneMismatch(server, choice)) ?? ((await hasUnobservedFile()) ? UNOBSERVED : null);
+        zoneMismatch(recorded, await readSystemTimeZone(server.query)) ??
+        ((await hasUnobservedFile()) ? UNOBSERVED : null);
       if (mismatch === null) return [];
       const cause = `restored times may be shifted: ${formatPlural(count, "statement")} in the binlog, the first at GTID ${firstGtid}, used the source's system time zone, ${mismatch.why}`;
       return [unverified("BINLOG_HAS_STATEMENTS", cause, mismatch.next)];
