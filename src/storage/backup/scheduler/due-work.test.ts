@@ -161,7 +161,7 @@ test("statements in the binlog after the last base backup call for another one, 
       rules,
       at(time),
     ).backupReason;
-  assert.match(reasonAt("10:15:00", 150) ?? "", /statement format/);
+  assert.match(reasonAt("10:15:00", 150) ?? "", /statements whose replay may differ/);
   assert.deepEqual(
     [reasonAt("10:14:00", 150), reasonAt("10:15:00", 50), reasonAt("10:15:00", 150, 120_000)],
     [null, null, null],
