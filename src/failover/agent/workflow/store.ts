@@ -109,6 +109,9 @@ export function openWorkflowStore(
           compare: [
             compareControl(view),
             { key: RUNNING_WORKFLOW_KEY, revision: replaced === null ? 0 : (running?.revision ?? 0) },
+            ...(replaced === null
+              ? []
+              : [{ key: `${STATE_PREFIX}epoch`, revision: view.epoch?.revision ?? 0 }]),
           ],
           write: [
             { key: CONTROL_KEY, value: JSON.stringify(control) },

@@ -100,7 +100,7 @@ export function endedByFence(
 ): WorkflowRecord | null {
   const changesPrimary = running.request.kind === "failover" || isHandover(running.request.kind);
   if (!changesPrimary || request.kind !== "fence" || request.from !== promotedSite) return null;
-  const endedBecause = `${requestedBy} asked to fence ${promotedSite} before it began to serve, so the sites will choose another primary`;
+  const endedBecause = `${requestedBy} asked to fence ${promotedSite} before it began to serve; if that succeeds, the sites choose another primary`;
   return { ...running, ended: "refused", endedBecause };
 }
 
