@@ -110,12 +110,16 @@ test("a column that depends on the zone only after an ALTER TABLE is checked", a
   assertResult(result, { different: ["ev"], reported: ["ev.day"] });
 });
 
-test("the replay uses the source's default_time_zone", async () => {
+test("the replay uses the source's default_time_zone, also after DDL in another zone", async () => {
   const result = await restoreAfter("default", {
     settings: ["default-time-zone=+09:00"],
     zones: ["UTC", "UTC"],
     base: [`CREATE TABLE ev ${ZONED}`],
-    steps: [[atMidnight("ev")]],
+    steps: [
+      [atMidnight("ev")],
+      ["SET time_zone = '+00:00'", "CREATE TABLE migrated (t timestamp DEFAULT '2027-01-01')"],
+      [atMidnight("ev", 2)],
+    ],
   });
   assertResult(result, EXACT);
 });
@@ -126,7 +130,9 @@ test("an UPDATE whose values the binlog lacks is reported if the column uses a s
     base: [
       `CREATE TABLE ev ${ZONED}`,
       `CREATE TABLE iso ${DIVIDING}`,
-      "CREATE TABLE names (n text, sound text AS (soundex(n)) STORED)",
+      `CREATE TABLE names (n text, deleted timestamp NULL, d datetime, sound text AS (soundex(n)) STORED,
+        active text AS (if(deleted IS NULL, n, NULL)) STORED, due datetime AS (d + INTERVAL 1 WEEK) STORED,
+        local datetime AS (convert_tz(d, '+00:00', 'SYSTEM')) STORED)`,
       "INSERT INTO names (n) VALUES ('a')",
       "INSERT INTO ev (id) VALUES (1)",
       "INSERT INTO iso (id) VALUES (1)",
@@ -135,7 +141,7 @@ test("an UPDATE whose values the binlog lacks is reported if the column uses a s
       ["UPDATE ev SET t = '2027-01-01 00:30'", "UPDATE iso SET a = 1, b = 7", "UPDATE names SET n = 'b'"],
     ],
   });
-  assertResult(result, { different: ["ev"], unlogged: ["ev.day", "iso.s"] });
+  assertResult(result, { different: ["ev"], unlogged: ["ev.day", "iso.s", "names.local"] });
 });
 
 const TABLES = {

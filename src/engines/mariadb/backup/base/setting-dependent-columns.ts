@@ -43,11 +43,19 @@ function dependenceOf(
   sources: ReadonlyMap<string, SettingDependence>,
 ): SettingDependence {
   const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
-  const inherits = (kind: keyof SettingDependence) => tokens.some((token) => sources.get(token)?.[kind]);
+  // No setting decides whether a value is NULL, as in the usual unique key for soft deletion.
+  const isNullTest = (index: number) =>
+    /^IS (?:NOT )?NULL/.test(tokens.slice(index + 1, index + 4).join(" "));
+  const inherits = (kind: keyof SettingDependence) =>
+    tokens.some((token, index) => sources.get(token)?.[kind] === true && !isNullTest(index));
   const usesSetting =
     mayDependOnZone(column, []) ||
     inherits("usesSetting") ||
-    tokens.some((token) => token === "/" || SETTING_FUNCTIONS.has(token));
+    (tokens.includes("CONVERT_TZ") && tokens.includes("'SYSTEM'")) ||
+    tokens.some(
+      (token, index) =>
+        token === "/" || (SETTING_FUNCTIONS.has(token) && /^(?:\(|FROM)$/.test(tokens[index + 1] ?? "")),
+    );
   return {
     usesSetting,
     mayDependOnSetting: usesSetting || inherits("mayDependOnSetting") || !isRepeatableStoredColumn(tokens),

@@ -41,15 +41,17 @@ type Events = AsyncIterable<readonly BinlogEvent[]>;
 type CheckedColumn = SettingDependence & { readonly name: string };
 
 async function* stepsOf(events: Events, range: BinlogRange): AsyncGenerator<BinlogRange> {
-  let [from, bytes, hasRows] = [range.from, 0, false];
+  let [from, bytes, hasRows, followsDdl] = [range.from, 0, false, false];
   for await (const batch of events)
     for (const { kind, position, body } of batch) {
-      const endsStep =
-        kind === GTID_EVENT &&
-        (bytes >= STEP_BYTES || (hasRows && (body.readUInt8(GTID_FLAGS_AT) & DDL_FLAG) !== 0));
-      if (endsStep) {
-        yield { from, to: position };
-        [from, bytes, hasRows] = [position, 0, false];
+      if (kind === GTID_EVENT) {
+        const isDdl = (body.readUInt8(GTID_FLAGS_AT) & DDL_FLAG) !== 0;
+        // The applier keeps the time zone of a statement until it is restarted.
+        if (bytes >= STEP_BYTES || (isDdl ? hasRows : followsDdl)) {
+          yield { from, to: position };
+          [from, bytes, hasRows] = [position, 0, false];
+        }
+        followsDdl = isDdl;
       }
       bytes += body.length;
       hasRows ||= kind === TABLE_MAP_EVENT;
