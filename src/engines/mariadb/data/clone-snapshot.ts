@@ -4,7 +4,7 @@
 //   non-transactional tables         are locked before the snapshot starts, and read before the lock is released
 //   rows that are stored elsewhere   are left out, because loading them would write to that other place
 //   history by transaction ID        is left out, because it refers to the source's own transactions
-//   setting-dependent stored columns are computed again in UTC, and compared by checksum after the load (changed-columns.ts)
+//   stored generated columns         are computed again in UTC, and compared by checksum after the load (changed-columns.ts)
 //   invalid views                    are written as files (invalid-views.ts)
 //   prepared XA transactions         are replayed from the source's binlog (clone-dump.ts)
 import { createReadStream, createWriteStream } from "node:fs";
@@ -19,7 +19,7 @@ import {
   type DumpSource,
   openDumpSnapshot,
 } from "../backup/base/consistent-snapshot.ts";
-import { listSettingDependentColumns, type StoredColumn } from "../backup/base/setting-dependent-columns.ts";
+import { listStoredColumns, type StoredColumn } from "../backup/base/stored-columns.ts";
 import { type ColumnChecksum, readColumnChecksum } from "../backup/base/stored-divisions.ts";
 import { type DumpedTable, dumpTableRows } from "../backup/base/table-rows.ts";
 import { dumpTableKey } from "../backup/restore/resume-dump.ts";
@@ -30,7 +30,7 @@ import { readInvalidViews } from "./invalid-views.ts";
 export interface CloneSnapshot extends DumpSnapshot {
   /** Grows as the tables are read. */
   readonly inexactData: readonly string[];
-  /** The checksums of the stored columns that may depend on a setting. Grows likewise. */
+  /** The checksums of the stored generated columns. Grows likewise. */
   readonly checksums: readonly ColumnChecksum[];
 }
 
@@ -67,7 +67,7 @@ export async function openCloneSnapshot(
   async function underLock<T>(tables: readonly DumpedTable[], start: () => Promise<T>): Promise<T> {
     files.clear();
     checksums.length = 0;
-    checksummed = await listSettingDependentColumns(source.query);
+    checksummed = await listStoredColumns(source.query);
     if (checksummed.length > 0) expectSilence(); // Each checksum scans a table, here and after the load, and writes nothing.
     const locked = tables.filter(needsLock);
     if (locked.length === 0) return await start();

@@ -144,6 +144,64 @@ test("an UPDATE whose values the binlog lacks is reported if the column uses a s
   assertResult(result, { different: ["ev"], unlogged: ["ev.day", "iso.s", "names.local"] });
 });
 
+test("values that were computed from an invalid date are reported, whatever the expression", async () => {
+  const tables = {
+    inserted: ["date", "datetime AS (s)"],
+    parsed: ["varchar(20)", "date AS (date(s))"],
+    updated: ["date", "datetime AS (s)"],
+    valid: ["date", "datetime AS (s)"],
+  };
+  const result = await restoreAfter("invalid", {
+    zones: ["UTC", "UTC"],
+    base: Object.entries(tables).flatMap(([table, [source, generated]]) => [
+      `CREATE TABLE ${table} (id int PRIMARY KEY, s ${source}, h ${generated} STORED)`,
+      `INSERT INTO ${table} (id) VALUES (1)`,
+    ]),
+    steps: [
+      [
+        "SET sql_mode = 'ALLOW_INVALID_DATES'",
+        "INSERT INTO inserted (id, s) VALUES (2, '2026-02-31')",
+        ...["parsed", "updated"].map((table) => `UPDATE ${table} SET s = '2026-02-31'`),
+        "UPDATE valid SET s = '2026-02-28'",
+      ],
+    ],
+  });
+  assertResult(result, {
+    different: ["inserted", "parsed", "updated"],
+    reported: ["inserted.h"],
+    unlogged: ["parsed.h", "updated.h"],
+  });
+});
+
+test("columns that use no setting are not reported, whatever their type", async () => {
+  const generated = [
+    "varchar(40) AS (json_value(j, '$.name'))",
+    "json AS (json_extract(j, '$.tags'))",
+    "char(32) AS (md5(j))",
+    "binary(20) AS (unhex(md5(j)))",
+    "char(9) CHARSET latin1 AS (concat(id, ' '))",
+    "text COMPRESSED AS (repeat(j, 20))",
+    "decimal(12, 2) AS (id * 1.19)",
+    "float AS (sqrt(id))",
+    "bit(3) AS (id % 2)",
+    "enum('no', 'yes') AS (if(id > 1, 'yes', 'no'))",
+    "point AS (point(id, 2))",
+    "year AS (year(created))",
+  ].map((definition, index) => `g${index} ${definition} STORED`);
+  const result = await restoreAfter("types", {
+    zones: ["Europe/Berlin", "UTC"],
+    base: [`CREATE TABLE t (id int PRIMARY KEY, j json, created datetime, ${generated.join()})`],
+    steps: [
+      [
+        `INSERT INTO t (id, j, created) VALUES (1, '{"name": "Zoë", "tags": [1]}', now()), (2, NULL, NULL)`,
+        `UPDATE t SET j = '{"name": "Ada"}', created = now()`,
+        "DELETE FROM t WHERE id = 2",
+      ],
+    ],
+  });
+  assert.deepEqual(result, EXACT);
+});
+
 const TABLES = {
   plain: ZONED,
   wide: WIDE,

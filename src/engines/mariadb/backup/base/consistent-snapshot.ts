@@ -15,7 +15,7 @@ import { locatePreparedXa, preparedXaAt, type PreparedXaEvents } from "./prepare
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
-import { listSettingDependentColumns, type StoredColumn } from "./setting-dependent-columns.ts";
+import { listStoredColumns, type StoredColumn } from "./stored-columns.ts";
 import { checksumComment } from "./stored-divisions.ts";
 import { type DumpedTable, dumpTableRows, isTableUnchanged, listDumpedTables } from "./table-rows.ts";
 import { refuseZoneDependentColumns } from "./unsupported-tables.ts";
@@ -117,7 +117,7 @@ export async function openDumpSnapshot(
     ) ?? start());
     const tables = await listDumpedTables(source.query);
     const columns = await readExactColumns(tables, source.query);
-    const checksummed = clone === undefined ? await listSettingDependentColumns(source.query) : [];
+    const checksummed = clone === undefined ? await listStoredColumns(source.query) : [];
     const preloadedRows = new Map<DumpedTable, Buffer[]>();
     for (const table of tables)
       if (table.database === "mysql" && READ_FIRST.has(table.name))

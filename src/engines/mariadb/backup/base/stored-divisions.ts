@@ -1,4 +1,4 @@
-// Checks the stored generated columns that may depend on a setting (setting-dependent-columns.ts) after a dump is loaded. The load computes
+// Checks the stored generated columns (stored-columns.ts) after a dump is loaded. The load computes
 // them again, and nothing tells under which settings a row was written. So a dump has their checksums, in comments.
 // Also finds the columns that divide, which a statement in the binlog can change by rebuilding their table.
 import * as z from "zod";

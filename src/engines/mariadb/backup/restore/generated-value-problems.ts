@@ -4,13 +4,13 @@
 // The replay runs in steps, and no DDL follows a row event within a step. After a step, the server therefore has the table definitions
 // of all its rows. The values of each stored column in the archived binlog are then compared with those in the server's own.
 //
-// MariaDB 11.8 logs the values of an INSERT, but not those of an UPDATE. Such a row is unverified if its column uses a setting.
+// MariaDB 11.8 logs the values of an INSERT, but not those of an UPDATE. Such a row is unverified if its column uses a setting, or is computed from an invalid date.
 import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
-import { listStoredColumns, type SettingDependence } from "../base/setting-dependent-columns.ts";
+import { readSettingDependence, type SettingDependence } from "../base/stored-columns.ts";
 import { textLiteral } from "../base/table-rows.ts";
 import { type BinlogEvent, type BinlogRange, eventsInRange } from "../binlog/events.ts";
 import {
@@ -38,7 +38,7 @@ const REMEDY =
   "if the source's sessions used its system time zone, restore again into an empty directory with TZ set to that zone; otherwise check the column, and restore from a physical base backup that was taken after those writes, or make it an ordinary column on the source";
 
 type Events = AsyncIterable<readonly BinlogEvent[]>;
-type CheckedColumn = SettingDependence & { readonly name: string };
+type CheckedColumn = SettingDependence & { readonly name: string; readonly table: NamedTable };
 
 async function* stepsOf(events: Events, range: BinlogRange): AsyncGenerator<BinlogRange> {
   let [from, bytes, hasRows, followsDdl] = [range.from, 0, false, false];
@@ -83,12 +83,11 @@ async function readCheckedColumns(
     const rows = await query(`SHOW COLUMNS FROM ${quoted(table)}`);
     const columns = new Map<number, CheckedColumn>();
     if (!rows.some(({ Extra }) => String(Extra).includes("STORED GENERATED"))) return columns;
-    for (const stored of await listStoredColumns(query, table))
-      if (stored.mayDependOnSetting)
-        columns.set(
-          rows.findIndex(({ Field }) => Field === stored.column),
-          { ...stored, name: `${quoted(table)}.${quoteMariadbIdentifier(stored.column)}` },
-        );
+    for (const [column, dependence] of await readSettingDependence(query, table))
+      columns.set(
+        rows.findIndex(({ Field }) => Field === column),
+        { ...dependence, table, name: `${quoted(table)}.${quoteMariadbIdentifier(column)}` },
+      );
     const isUndecodable = columns.size > 0 && rows.some(({ Type }) => OLD_FRACTIONAL_TIME.test(String(Type)));
     return isUndecodable ? "it has fractional seconds in the format of MariaDB 5.3" : columns;
   } catch (cause) {
@@ -97,11 +96,29 @@ async function readCheckedColumns(
   }
 }
 
+/** A table that has since been renamed or dropped counts as having one. */
+async function mayHaveInvalidDate(
+  { query }: ReplayServer,
+  { table, dateSources }: CheckedColumn,
+): Promise<boolean> {
+  if (dateSources.length === 0) return false;
+  const isInvalid = dateSources.map(
+    (name) => `(CONCAT(${name}) IS NOT NULL AND TO_DAYS(CONCAT(${name})) IS NULL)`,
+  );
+  try {
+    const text = `SELECT 1 FROM ${quoted(table)} WHERE ${isInvalid.join(" OR ")} LIMIT 1`;
+    return (await query(`SET STATEMENT sql_mode = '' FOR ${text}`)).length > 0;
+  } catch (cause) {
+    if (isRefusal(cause)) return true;
+    throw cause;
+  }
+}
+
 const unloggedValuesProblem = (name: string): Problem =>
   unverified(
     CODE,
     `the replay computed the stored generated column ${name} again, and the binlog lacks the original values of updated rows`,
-    "the values are correct if the updating sessions used the source's global settings, and this host has the source's time zone; to make restores verifiable, make it a virtual or an ordinary column on the source",
+    "the values are correct if the updating sessions used the source's global settings and only valid dates, and this host has the source's time zone; to make restores verifiable, make it a virtual or an ordinary column on the source",
   );
 
 async function binlogEnd({ query }: ReplayServer): Promise<number> {
@@ -115,7 +132,7 @@ export interface GeneratedValueCheck {
   /** Calls `replayStep` for consecutive parts of the range. */
   replay(range: BinlogRange, replayStep: (step: BinlogRange) => Promise<void>): Promise<void>;
   /** Has each column once. */
-  problems(): Problem[];
+  problems(): Promise<Problem[]>;
 }
 
 export function generatedValueCheck(
@@ -123,7 +140,7 @@ export function generatedValueCheck(
   { directory, signal }: Pick<RestoreTask, "directory" | "signal">,
 ): GeneratedValueCheck {
   const causes = new Map<string, string>();
-  const incomplete = new Set<string>();
+  const incomplete = new Map<string, CheckedColumn>();
   const archived = (range: BinlogRange) =>
     eventsInRange((file) => join(directory, archivedBinlogName(file)), range, signal);
   const replayed = (range: BinlogRange) =>
@@ -149,7 +166,9 @@ export function generatedValueCheck(
     const computed = await readWrittenValues(replayed(written), columnsOf, onUndecodable);
     for (const [column, values] of original) {
       const result = compareWrittenValues(values, computed.get(column));
-      if (result === "incomplete" && column.usesSetting) incomplete.add(column.name);
+      // A later step may have another definition, which must not hide this one's dependence.
+      if (result === "incomplete" && incomplete.get(column.name)?.usesSetting !== true)
+        incomplete.set(column.name, column);
       if (result === "different")
         causes.set(
           column.name,
@@ -175,8 +194,11 @@ export function generatedValueCheck(
       }
       await setGlobalTimeZone(server, "SYSTEM"); // Validation queries run as on a server without the check.
     },
-    problems() {
-      const unlogged = [...incomplete].filter((name) => !causes.has(name));
+    async problems() {
+      const unlogged: string[] = [];
+      for (const [name, column] of incomplete)
+        if (!causes.has(name) && (column.usesSetting || (await mayHaveInvalidDate(server, column))))
+          unlogged.push(name);
       return [
         ...[...causes.values()].map((cause) => unverified(CODE, cause, REMEDY)),
         ...unlogged.map(unloggedValuesProblem),

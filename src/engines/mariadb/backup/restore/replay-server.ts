@@ -1,9 +1,9 @@
-// Starts the isolated server for a replay. If a stored generated column may depend on a setting, the server writes a binlog of its
+// Starts the isolated server for a replay. If the data has a stored generated column, the server writes a binlog of its
 // own, which shows the values that the replay computed (generated-value-problems.ts). Disposal removes that binlog.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { listDirectory } from "../../../../platform/runtime/files/files.ts";
-import { listStoredColumns } from "../base/setting-dependent-columns.ts";
+import { listStoredColumns } from "../base/stored-columns.ts";
 import { type BinlogRange, eventsInRange } from "../binlog/events.ts";
 import { archivedBinlogName } from "../binlog/position.ts";
 import { isTableDdl, readingsOf } from "../binlog/statement-changes.ts";
@@ -32,17 +32,11 @@ export interface ReplayServer extends IsolatedMariadb {
   readonly sourceTimeZone: string | undefined;
 }
 
-/** Finds out whether DDL may define a stored column, and whether it may change a column from which one is computed. */
-async function examineDdl({ directory, signal }: IsolatedMariadbSpec, range: BinlogRange) {
-  let mayChangeSource = false;
-  for await (const { text } of statementsInRange(directory, range, signal)) {
-    if (!isTableDdl(text)) continue;
-    const tokens = readingsOf(text).flat();
-    const has = (word: RegExp) => tokens.some((token) => word.test(token));
-    if (has(/^(?:STORED|PERSISTENT)$/i)) return { mayDefineStored: true, mayChangeSource };
-    mayChangeSource ||= has(/^ALTER$/i) && has(/^(?:TIMESTAMP|AS)$/i);
-  }
-  return { mayDefineStored: false, mayChangeSource };
+async function mayDefineStoredColumn({ directory, signal }: IsolatedMariadbSpec, range: BinlogRange) {
+  const isKeyword = (token: string) => /^(?:STORED|PERSISTENT)$/i.test(token);
+  for await (const { text } of statementsInRange(directory, range, signal))
+    if (isTableDdl(text) && readingsOf(text).flat().some(isKeyword)) return true;
+  return false;
 }
 
 async function findUnusedServerId(spec: IsolatedMariadbSpec, range: BinlogRange): Promise<number> {
@@ -67,11 +61,10 @@ export async function removeReplayBinlog(
 
 /** Returns null, with the server stopped, if the data needs the binlog, which cannot be enabled at runtime. */
 async function startWithoutBinlog(spec: IsolatedMariadbSpec, range: BinlogRange) {
-  const { mayDefineStored, mayChangeSource } = await examineDdl(spec, range);
-  if (mayDefineStored) return null;
+  if (await mayDefineStoredColumn(spec, range)) return null;
   await using starting = new AsyncDisposableStack();
   const server = starting.use(await startIsolatedMariadb(spec));
-  if ((await listStoredColumns(server.query)).some((each) => each.mayDependOnSetting || mayChangeSource)) {
+  if ((await listStoredColumns(server.query)).length > 0) {
     await server.stop();
     return null;
   }
