@@ -149,7 +149,10 @@ test("values that were computed from an invalid date are reported, whatever the 
     inserted: ["date", "datetime AS (s)"],
     parsed: ["varchar(20)", "date AS (date(s))"],
     updated: ["date", "datetime AS (s)"],
+    timed: ["datetime(3)", "date AS (date(s))"],
+    counted: ["int", "date AS (date(s))"],
     valid: ["date", "datetime AS (s)"],
+    leap: ["datetime", "date AS (date(s))"],
   };
   const result = await restoreAfter("invalid", {
     zones: ["UTC", "UTC"],
@@ -161,15 +164,18 @@ test("values that were computed from an invalid date are reported, whatever the 
       [
         "SET sql_mode = 'ALLOW_INVALID_DATES'",
         "INSERT INTO inserted (id, s) VALUES (2, '2026-02-31')",
-        ...["parsed", "updated"].map((table) => `UPDATE ${table} SET s = '2026-02-31'`),
-        "UPDATE valid SET s = '2026-02-28'",
+        ...["parsed", "updated", "timed"].map((table) => `UPDATE ${table} SET s = '2026-02-31'`),
+        "UPDATE counted SET s = 20260231",
+        "UPDATE valid SET s = '2028-02-29'",
+        "UPDATE leap SET s = '2028-02-29 23:59:59'",
+        "RENAME TABLE updated TO swapped, valid TO updated, leap TO renamed",
       ],
     ],
   });
   assertResult(result, {
-    different: ["inserted", "parsed", "updated"],
+    different: ["counted", "inserted", "parsed", "swapped", "timed"],
     reported: ["inserted.h"],
-    unlogged: ["parsed.h", "updated.h"],
+    unlogged: ["counted.h", "parsed.h", "timed.h", "updated.h"],
   });
 });
 
@@ -187,10 +193,15 @@ test("columns that use no setting are not reported, whatever their type", async 
     "enum('no', 'yes') AS (if(id > 1, 'yes', 'no'))",
     "point AS (point(id, 2))",
     "year AS (year(created))",
+    "text AS (concat(lower(j), '-', year(created)))",
+    "date AS (if(j = 'null', created, NULL))",
   ].map((definition, index) => `g${index} ${definition} STORED`);
   const result = await restoreAfter("types", {
     zones: ["Europe/Berlin", "UTC"],
-    base: [`CREATE TABLE t (id int PRIMARY KEY, j json, created datetime, ${generated.join()})`],
+    base: [
+      `CREATE TABLE t (id int PRIMARY KEY, j json, created datetime, ${generated.join()})`,
+      `INSERT INTO t (id, j, created) VALUES (3, '{"name": "dumped"}', now())`,
+    ],
     steps: [
       [
         `INSERT INTO t (id, j, created) VALUES (1, '{"name": "Zoë", "tags": [1]}', now()), (2, NULL, NULL)`,

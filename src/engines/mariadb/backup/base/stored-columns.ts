@@ -23,6 +23,8 @@ const SETTING_FUNCTIONS = new Set([
 const TEMPORAL_WORD = /^\w*(?:DATE|TIME|DAY|WEEK|MONTH|QUARTER|YEAR|HOUR|MINUTE|SECOND|INTERVAL|CONVERT_TZ)/;
 /** A string's conversion to a date depends on sql_mode, and that of a TIME on the current date. */
 const CONVERTED_TYPE = /char$|binary$|text$|blob$|^(?:enum|set|time)$/;
+const STRING_FUNCTION =
+  /^(?:CONCAT|CONCAT_WS|LCASE|UCASE|LEFT|RIGHT|SUBSTR|TRIM|LPAD|MD5|IF|IFNULL|COALESCE)$/;
 
 export interface StoredColumn {
   readonly database: string;
@@ -33,7 +35,7 @@ export interface StoredColumn {
 
 export interface SettingDependence {
   readonly usesSetting: boolean;
-  /** The quoted DATE and DATETIME columns that it is computed from. If one holds an invalid date, the result depends on sql_mode. */
+  /** The DATE and DATETIME columns that it is computed from. If one holds an invalid date, the result depends on sql_mode. */
   readonly dateSources: readonly string[];
 }
 
@@ -55,21 +57,36 @@ export const listStoredColumns = async (query: MariadbRowQuery): Promise<StoredC
 /** `columns` has the table's other columns, by their quoted names in upper case. */
 function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Source>): SettingDependence {
   const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
-  // No setting decides whether a value is NULL, as in the usual unique key for soft deletion.
-  const isNullTest = (index: number) =>
-    /^IS (?:NOT )?NULL/.test(tokens.slice(index + 1, index + 4).join(" "));
-  const sources = tokens.flatMap((token, index) => (isNullTest(index) ? [] : (columns.get(token) ?? [])));
-  const isTemporal = column.type.startsWith("date") || tokens.some((token) => TEMPORAL_WORD.test(token));
+  const isDate = column.type.startsWith("date");
+  const isTemporal = isDate || tokens.some((token) => TEMPORAL_WORD.test(token));
+  const calls: string[] = [];
+  const sources = tokens.flatMap((token, index) => {
+    if (token === "(") calls.push(tokens[index - 1] ?? "");
+    if (token === ")") calls.pop();
+    const source = columns.get(token);
+    const next = tokens.slice(index + 1, index + 4).join(" ");
+    // No setting decides whether a value is NULL, as in the usual unique key for soft deletion.
+    if (source === undefined || /^IS (?:NOT )?NULL/.test(next)) return [];
+    const staysString =
+      /^(?:=|< >|LIKE|IN \() '/.test(next) ||
+      (!isDate &&
+        calls.length > 0 &&
+        /^[,)]/.test(next) &&
+        calls.every((name) => STRING_FUNCTION.test(name)));
+    return { ...source, isConverted: isTemporal && !staysString && CONVERTED_TYPE.test(source.type) };
+  });
+  const dateSources = [...new Set(sources.flatMap((source) => source.dateSources))];
   const isSettingFunction = (token: string, index: number) =>
     SETTING_FUNCTIONS.has(token) && /^(?:\(|FROM)$/.test(tokens[index + 1] ?? "");
   return {
     usesSetting:
       mayDependOnZone(column, []) ||
-      sources.some(({ usesSetting, type }) => usesSetting || (isTemporal && CONVERTED_TYPE.test(type))) ||
+      sources.some(({ usesSetting, isConverted }) => usesSetting || isConverted) ||
+      (isTemporal && sources.length > 0 && dateSources.length === 0) || // a date that is made from numbers
       (tokens.includes("CONVERT_TZ") && tokens.includes("'SYSTEM'")) ||
       tokens.includes("/") ||
       tokens.some(isSettingFunction),
-    dateSources: [...new Set(sources.flatMap(({ dateSources }) => dateSources))],
+    dateSources,
   };
 }
 
@@ -88,7 +105,7 @@ export async function readSettingDependence(
     const [name, type, expression] = [String(row["name"]), String(row["type"]), String(row["expression"])];
     const quoted = quoteMariadbIdentifier(name);
     const dependence = isOrdinary(row)
-      ? { usesSetting: type === "timestamp", dateSources: type.startsWith("date") ? [quoted] : [] }
+      ? { usesSetting: type === "timestamp", dateSources: type.startsWith("date") ? [name] : [] }
       : dependenceOf({ name, type, expression }, columns);
     columns.set(quoted.toUpperCase(), { ...dependence, type });
     if (isStored(row)) stored.set(name, dependence);

@@ -112,6 +112,31 @@ export function decodeTableMap({ body }: BinlogEvent): TableMap {
   };
 }
 
+/** Returns the year, month and day of a DATE or DATETIME value, or null for another type. */
+function dateParts(type: number | undefined, value: Buffer): readonly [number, number, number] | null {
+  if (type === 10) {
+    const packed = value.readUIntLE(0, 3);
+    return [packed >> 9, (packed >> 5) & 15, packed & 31];
+  }
+  if (type === 12) {
+    const digits = Number(value.readBigUInt64LE(0) / 1_000_000n);
+    return [Math.floor(digits / 10_000), Math.floor(digits / 100) % 100, digits % 100];
+  }
+  if (type !== 18) return null;
+  const packed = value.readUIntBE(0, 3); // a sign bit, 17 bits of year * 13 + month, and 5 bits of the day
+  const months = (packed >> 6) & 0x1ffff;
+  return [Math.floor(months / 13), months % 13, (packed >> 1) & 31];
+}
+
+/** Whether a value that is not NULL is a date that the calendar lacks, such as 2026-02-31 or 0000-00-00. */
+export function isInvalidDate(type: number | undefined, value: Buffer): boolean {
+  const parts = dateParts(type, value);
+  if (parts === null) return false;
+  const [year, month, day] = parts;
+  // The calendar repeats after 400 years, and Date.UTC would take a year below 100 for one of the 20th century.
+  return month === 0 || new Date(Date.UTC(year + 400, month - 1, day)).getUTCDate() !== day;
+}
+
 const isBitSet = (bytes: Buffer, offset: number, bit: number): boolean =>
   ((bytes.readUInt8(offset + (bit >> 3)) >> (bit & 7)) & 1) === 1;
 

@@ -5,6 +5,7 @@ import {
   columnFormats,
   decodeTableMap,
   forEachWrittenRow,
+  isInvalidDate,
   TABLE_MAP_EVENT,
   type TableMap,
   tableIdOf,
@@ -17,9 +18,10 @@ const [NOT_LOGGED, NULL_VALUE] = [0, 1];
 export interface WrittenValues {
   checksums: Uint32Array;
   count: number;
+  hasInvalidDate: boolean;
 }
 
-const noValues = (): WrittenValues => ({ checksums: new Uint32Array(16), count: 0 });
+const noValues = (): WrittenValues => ({ checksums: new Uint32Array(16), count: 0, hasInvalidDate: false });
 
 function append(values: WrittenValues, bytes: Buffer | undefined): void {
   if (values.count === values.checksums.length) {
@@ -52,7 +54,10 @@ export async function readWrittenValues<Column>(
         forEachWrittenRow(event, columnFormats(table), columns, (row) => {
           for (const [index, column] of columns) {
             const values = written.get(column) ?? noValues();
-            append(values, row.get(index));
+            const bytes = row.get(index);
+            append(values, bytes);
+            values.hasInvalidDate ||=
+              bytes !== undefined && bytes.length > 0 && isInvalidDate(table.types[index], bytes);
             written.set(column, values);
           }
         });

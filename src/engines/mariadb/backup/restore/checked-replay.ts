@@ -41,7 +41,7 @@ export function checkedReplay(
         ...statementProblems(changes),
         ...(await timeZone.problems()),
         ...tableProblems,
-        ...(await generatedValues.problems()),
+        ...generatedValues.problems(),
       ];
     },
   };

@@ -10,7 +10,7 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
-import { readSettingDependence, type SettingDependence } from "../base/stored-columns.ts";
+import { readSettingDependence } from "../base/stored-columns.ts";
 import { textLiteral } from "../base/table-rows.ts";
 import { type BinlogEvent, type BinlogRange, eventsInRange } from "../binlog/events.ts";
 import {
@@ -38,7 +38,15 @@ const REMEDY =
   "if the source's sessions used its system time zone, restore again into an empty directory with TZ set to that zone; otherwise check the column, and restore from a physical base backup that was taken after those writes, or make it an ordinary column on the source";
 
 type Events = AsyncIterable<readonly BinlogEvent[]>;
-type CheckedColumn = SettingDependence & { readonly name: string; readonly table: NamedTable };
+
+interface CheckedColumn {
+  readonly name: string;
+  /** Null for an ordinary column from which a generated one is computed. */
+  readonly generated: {
+    readonly usesSetting: boolean;
+    readonly dateSources: readonly CheckedColumn[];
+  } | null;
+}
 
 async function* stepsOf(events: Events, range: BinlogRange): AsyncGenerator<BinlogRange> {
   let [from, bytes, hasRows, followsDdl] = [range.from, 0, false, false];
@@ -83,33 +91,21 @@ async function readCheckedColumns(
     const rows = await query(`SHOW COLUMNS FROM ${quoted(table)}`);
     const columns = new Map<number, CheckedColumn>();
     if (!rows.some(({ Extra }) => String(Extra).includes("STORED GENERATED"))) return columns;
-    for (const [column, dependence] of await readSettingDependence(query, table))
-      columns.set(
-        rows.findIndex(({ Field }) => Field === column),
-        { ...dependence, table, name: `${quoted(table)}.${quoteMariadbIdentifier(column)}` },
-      );
+    function add(column: string, generated: CheckedColumn["generated"]): CheckedColumn {
+      const index = rows.findIndex(({ Field }) => Field === column);
+      const checked = columns.get(index) ?? {
+        name: `${quoted(table)}.${quoteMariadbIdentifier(column)}`,
+        generated,
+      };
+      columns.set(index, checked);
+      return checked;
+    }
+    for (const [column, { usesSetting, dateSources }] of await readSettingDependence(query, table))
+      add(column, { usesSetting, dateSources: dateSources.map((source) => add(source, null)) });
     const isUndecodable = columns.size > 0 && rows.some(({ Type }) => OLD_FRACTIONAL_TIME.test(String(Type)));
     return isUndecodable ? "it has fractional seconds in the format of MariaDB 5.3" : columns;
   } catch (cause) {
     if (isRefusal(cause)) return cause.failure.what;
-    throw cause;
-  }
-}
-
-/** A table that has since been renamed or dropped counts as having one. */
-async function mayHaveInvalidDate(
-  { query }: ReplayServer,
-  { table, dateSources }: CheckedColumn,
-): Promise<boolean> {
-  if (dateSources.length === 0) return false;
-  const isInvalid = dateSources.map(
-    (name) => `(CONCAT(${name}) IS NOT NULL AND TO_DAYS(CONCAT(${name})) IS NULL)`,
-  );
-  try {
-    const text = `SELECT 1 FROM ${quoted(table)} WHERE ${isInvalid.join(" OR ")} LIMIT 1`;
-    return (await query(`SET STATEMENT sql_mode = '' FOR ${text}`)).length > 0;
-  } catch (cause) {
-    if (isRefusal(cause)) return true;
     throw cause;
   }
 }
@@ -132,7 +128,7 @@ export interface GeneratedValueCheck {
   /** Calls `replayStep` for consecutive parts of the range. */
   replay(range: BinlogRange, replayStep: (step: BinlogRange) => Promise<void>): Promise<void>;
   /** Has each column once. */
-  problems(): Promise<Problem[]>;
+  problems(): Problem[];
 }
 
 export function generatedValueCheck(
@@ -140,7 +136,7 @@ export function generatedValueCheck(
   { directory, signal }: Pick<RestoreTask, "directory" | "signal">,
 ): GeneratedValueCheck {
   const causes = new Map<string, string>();
-  const incomplete = new Map<string, CheckedColumn>();
+  const incomplete = new Set<string>();
   const archived = (range: BinlogRange) =>
     eventsInRange((file) => join(directory, archivedBinlogName(file)), range, signal);
   const replayed = (range: BinlogRange) =>
@@ -165,10 +161,11 @@ export function generatedValueCheck(
     if (original.size === 0) return;
     const computed = await readWrittenValues(replayed(written), columnsOf, onUndecodable);
     for (const [column, values] of original) {
+      if (column.generated === null) continue;
+      const { usesSetting, dateSources } = column.generated;
       const result = compareWrittenValues(values, computed.get(column));
-      // A later step may have another definition, which must not hide this one's dependence.
-      if (result === "incomplete" && incomplete.get(column.name)?.usesSetting !== true)
-        incomplete.set(column.name, column);
+      const hasInvalidDate = dateSources.some((source) => computed.get(source)?.hasInvalidDate);
+      if (result === "incomplete" && (usesSetting || hasInvalidDate)) incomplete.add(column.name);
       if (result === "different")
         causes.set(
           column.name,
@@ -194,11 +191,8 @@ export function generatedValueCheck(
       }
       await setGlobalTimeZone(server, "SYSTEM"); // Validation queries run as on a server without the check.
     },
-    async problems() {
-      const unlogged: string[] = [];
-      for (const [name, column] of incomplete)
-        if (!causes.has(name) && (column.usesSetting || (await mayHaveInvalidDate(server, column))))
-          unlogged.push(name);
+    problems() {
+      const unlogged = [...incomplete].filter((name) => !causes.has(name));
       return [
         ...[...causes.values()].map((cause) => unverified(CODE, cause, REMEDY)),
         ...unlogged.map(unloggedValuesProblem),
