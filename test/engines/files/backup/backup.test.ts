@@ -193,5 +193,5 @@ test("one scheduler backs up a directory, and the last backup before a user erro
     query: { database: "files", text: "2026/cat.jpg" },
     directory: await mkdtemp(join(root, "search-")),
   });
-  assert.deepEqual(found, { at: good.at, badAt: bad.at });
+  assert.deepEqual(found, { at: good.at, badAt: bad.at, trialProblems: [] });
 });
