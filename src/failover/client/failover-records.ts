@@ -9,8 +9,7 @@ import { proofId } from "../../storage/proof/schedules.ts";
 import { hasUnknownLoss } from "../../storage/proof/failover-problems.ts";
 import { readProofs, writeProof } from "../../storage/proof/store.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
-import { AUTOMATIC_REQUESTER } from "../state-machine/workflows/steps.ts";
-import { isHandover } from "../state-machine/workflows/steps.ts";
+import { AUTOMATIC_REQUESTER, isHandover } from "../state-machine/workflows/steps.ts";
 
 const FAILOVER_KINDS = new Set(["takeover", "failover", "switchover", "failback", "forced-recovery"]);
 const OUTCOMES = {

@@ -185,6 +185,10 @@ export function nullUnlessServerError(cause: unknown): null {
 /** Server errors have positive numbers, and socket errors negative ones. */
 export const errorNumberOf = (cause: unknown): number => (cause as { readonly errno?: number }).errno ?? 0;
 
+/** The error number with which the server refused a query, or 0 if `thrown` is anything else. */
+export const refusalNumberOf = (thrown: unknown): number =>
+  thrown instanceof OutlastError ? errorNumberOf(thrown.failure.cause ?? {}) : 0;
+
 const serverFailedError = (cause: unknown, dataDirectory: string): OutlastError =>
   new OutlastError({
     code: "RESTORED_SERVER_FAILED",

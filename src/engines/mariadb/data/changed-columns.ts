@@ -1,4 +1,4 @@
-// Finds the stored divisions that a clone has computed with another result than its source, and reports them together
+// Finds the stored generated columns that a clone has computed with another result than its source, and reports them together
 // with the generated values that the row comparison has found to differ (../status/row-comparison.ts).
 //
 // The list is a file in the data directory, so it is installed and replaced together with the values that it describes.
@@ -7,7 +7,7 @@ import { type SiteProblem, warningProblem } from "../../../core/failover/site-pr
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
-import { type ColumnChecksum, readColumnChecksum } from "../backup/base/stored-divisions.ts";
+import { type ColumnChecksum, readColumnChecksum } from "../backup/base/column-checksums.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
 import { listSomeNames } from "../status/unclonable-tables.ts";

@@ -13,7 +13,7 @@ import { definiteFailure } from "../../shared/failures.ts";
 import type { DumpSnapshot, DumpSource, OmittedView } from "../backup/base/consistent-snapshot.ts";
 import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.ts";
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
-import type { ColumnChecksum } from "../backup/base/stored-divisions.ts";
+import type { ColumnChecksum } from "../backup/base/column-checksums.ts";
 import { binlogFileNumber, encodeBinlogPosition } from "../backup/binlog/position.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
 import { withExactEvents } from "../backup/restore/event-time-zones.ts";

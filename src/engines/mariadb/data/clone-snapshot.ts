@@ -20,7 +20,7 @@ import {
   openDumpSnapshot,
 } from "../backup/base/consistent-snapshot.ts";
 import { listStoredColumns, type StoredColumn } from "../backup/base/stored-columns.ts";
-import { type ColumnChecksum, readColumnChecksum } from "../backup/base/stored-divisions.ts";
+import { type ColumnChecksum, readColumnChecksum } from "../backup/base/column-checksums.ts";
 import { type DumpedTable, dumpTableRows } from "../backup/base/table-rows.ts";
 import { dumpTableKey } from "../backup/restore/resume-dump.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";

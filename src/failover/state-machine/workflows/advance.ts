@@ -4,7 +4,7 @@
 //
 //   pending ──isDone? yes: proof──► done          acting ──isDone? yes──► done
 //      └──no──► persisted as acting ──► perform ──────┘ no (its agent died, or it failed): perform again
-import { isHandover, type WorkflowStep, type WorkflowRequest, workflowSteps } from "./steps.ts";
+import { EPOCH_CHANGING_WORKFLOWS, type WorkflowStep, type WorkflowRequest, workflowSteps } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
 export interface StepProof {
@@ -98,7 +98,7 @@ export function endedByFence(
   { request, requestedBy }: WorkflowRecord,
   promotedSite: string | null,
 ): WorkflowRecord | null {
-  const changesPrimary = running.request.kind === "failover" || isHandover(running.request.kind);
+  const changesPrimary = EPOCH_CHANGING_WORKFLOWS.has(running.request.kind);
   if (!changesPrimary || request.kind !== "fence" || request.from !== promotedSite) return null;
   const endedBecause = `${requestedBy} asked to fence ${promotedSite} before it began to serve; if that succeeds, the sites choose another primary`;
   return { ...running, ended: "refused", endedBecause };

@@ -19,6 +19,7 @@ import {
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import {
   AUTOMATIC_REQUESTER,
+  EPOCH_CHANGING_WORKFLOWS,
   hasCompleted,
   hasReleased,
   isHandover,
@@ -62,8 +63,6 @@ export interface FailoverHistoryRecords {
 }
 
 const NOTHING_LOST = { ms: 0, bytes: 0, words: "the new primary has every acknowledged write" };
-/** Workflows that start a new epoch. */
-const EPOCH_CHANGING_WORKFLOWS: ReadonlySet<WorkflowKind> = new Set(["failover", "switchover", "failback"]);
 
 const rejoinStep = ({ site, what }: RejoinRecord) => ({ step: "rejoin", what, by: site });
 

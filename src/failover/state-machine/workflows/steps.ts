@@ -11,6 +11,13 @@ export type WorkflowKind =
   | "resume"
   | "reinitialise";
 
+/** Workflows that start a new epoch. */
+export const EPOCH_CHANGING_WORKFLOWS: ReadonlySet<WorkflowKind> = new Set([
+  "failover",
+  "switchover",
+  "failback",
+]);
+
 /** The requester of an automatic failover. */
 export const AUTOMATIC_REQUESTER = "trigger: automatic";
 

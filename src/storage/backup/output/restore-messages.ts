@@ -1,5 +1,5 @@
 // Formats the output of a restore: its plan, its result, or why it is refused.
-import { isHealthy, problemLines, problemJson } from "../../../core/problem.ts";
+import { type Problem, isHealthy, problemLines, problemJson } from "../../../core/problem.ts";
 import { lastTimeline, formatLsn } from "../../../engines/backup/timeline-branch.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
 import {
@@ -175,7 +175,7 @@ export function printRestoreResult(
     printLine(`replay verified: ended at LSN ${recoveredTo.lsn} on timeline ${recoveredTo.timeline}`);
   for (const { what, enable } of disabled)
     printProgress(`disabled in the restored database: ${what}; to enable: ${enable}`);
-  for (const line of problems.flatMap(problemLines)) printProgress(line);
+  printProblems(problems);
   if (isHealthy(problems) !== true)
     return printProgress(
       `next: the data is restored; correct the problems above, and start the server with: ${start}`,
@@ -190,3 +190,7 @@ export function printRestoreResult(
 /** A restore's result as `-o json` spells it. */
 export const restoreResultJson = (result: RestoreResult) =>
   result.problems === undefined ? result : { ...result, problems: result.problems.map(problemJson) };
+
+export function printProblems(problems: readonly Problem[]): void {
+  for (const line of problems.flatMap(problemLines)) printProgress(line);
+}

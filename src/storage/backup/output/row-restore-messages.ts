@@ -6,7 +6,8 @@ import { skippedRowsOf } from "../row-restore/still-missing.ts";
 import type { RowRestorePlan } from "../row-restore/plan.ts";
 import type { CopyResult } from "../row-restore/copy-rows.ts";
 import type { UndoneTable } from "../row-restore/undo.ts";
-import { type Problem, problemJson, problemLines } from "../../../core/problem.ts";
+import { type Problem, problemJson } from "../../../core/problem.ts";
+import { printProblems } from "./restore-messages.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 
 const TRANSACTIONS_SHOWN_MAX = 3;
@@ -40,7 +41,7 @@ export function printRowDifferences({ differences, leftOut }: RowRestorePlan, ov
 
 export function printRestoreProblems(problems: readonly Problem[], directory: string): void {
   if (problems.length > 0) printProgress(`the restore that created ${directory} reported:`);
-  for (const line of problems.flatMap(problemLines)) printProgress(line);
+  printProblems(problems);
 }
 
 function skipReason({ reason, parent }: SkippedRows): string {

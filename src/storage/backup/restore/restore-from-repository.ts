@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import type { ValidationQuery } from "../../../core/backup.ts";
 import { type Failure, OutlastError, usageError } from "../../../core/outcome.ts";
-import { type Problem, problemJson, problemLines } from "../../../core/problem.ts";
+import { type Problem, problemJson } from "../../../core/problem.ts";
 import type { RestoreDelivery, RestoreResult } from "../../../engines/backup/contract.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -11,7 +11,12 @@ import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runt
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { withPartialCatalogue } from "../catalogue/partial-catalogue.ts";
 import { backupDriverForEngine } from "../drivers.ts";
-import { formatRestorePlan, restorePlanJson, unreadableCatalogueError } from "../output/restore-messages.ts";
+import {
+  formatRestorePlan,
+  printProblems,
+  restorePlanJson,
+  unreadableCatalogueError,
+} from "../output/restore-messages.ts";
 import { connectRepository } from "../repository/connect.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
 import type { BackupSelection } from "../selection.ts";
@@ -53,10 +58,6 @@ export const withCompleteCatalogue = (repository: BackupRepository): BackupRepos
     return records;
   },
 });
-
-function printProblems(problems: readonly Problem[]): void {
-  for (const line of problems.flatMap(problemLines)) printProgress(line);
-}
 
 export async function restoreFromRepository(
   { repository: spec, workload }: BackupSelection,

@@ -16,7 +16,7 @@ import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 import { listStoredColumns, type StoredColumn } from "./stored-columns.ts";
-import { checksumComment } from "./stored-divisions.ts";
+import { checksumComment } from "./column-checksums.ts";
 import { type DumpedTable, dumpTableRows, isTableUnchanged, listDumpedTables } from "./table-rows.ts";
 import { refuseZoneDependentColumns } from "./unsupported-tables.ts";
 

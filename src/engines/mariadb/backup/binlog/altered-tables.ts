@@ -5,13 +5,13 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import { sqlTokens } from "../../sql-tokens.ts";
 import { closeMysqlConnection } from "../../target/connect.ts";
-import { quoteMariadbIdentifier } from "../base/column-values.ts";
-import { listStoredDivisions, type StoredDivision } from "../base/stored-divisions.ts";
+import type { StoredColumn } from "../base/stored-columns.ts";
+import { listStoredDivisions } from "../base/stored-divisions.ts";
 import { boundedQuery } from "../bounded-query.ts";
-import { errorNumberOf } from "../isolated-server.ts";
+import { refusalNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
-import { type NamedTable, rebuiltTables, renamedTables } from "./rebuilt-tables.ts";
+import { quoteNamedTable, rebuiltTables, renamedTables } from "./rebuilt-tables.ts";
 import { autoIncrementTarget, isTableDdl, readingsOf } from "./statement-changes.ts";
 import type { BinlogStatement } from "./statements.ts";
 
@@ -26,8 +26,6 @@ const MISSING_TABLE_ERRORS = new Set([1049, 1146]);
 /** By quoted name, the positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
 export type AlteredTables = Map<string, { readonly lastRebuild: number; readonly lastAutoIncrement: number }>;
 
-const quoted = ({ database, table }: NamedTable) => [database, table].map(quoteMariadbIdentifier).join(".");
-
 /** InnoDB copies the rows in the order of the primary key. `definition` is from SHOW CREATE TABLE. */
 export const hasDefinedRowOrder = (definition: string): boolean =>
   /^ {2}PRIMARY KEY /m.test(definition) && /^\) ENGINE=InnoDB/m.test(definition);
@@ -40,17 +38,17 @@ export function trackAlteredTables(
   if (!isTableDdl(text)) return;
   const readings = readingsOf(text);
   const givesAutoIncrement = autoIncrementTarget(text) !== null;
-  for (const name of readings.flatMap((tokens) => rebuiltTables(tokens, database)).map(quoted))
+  for (const name of readings.flatMap((tokens) => rebuiltTables(tokens, database)).map(quoteNamedTable))
     tables.set(name, {
       lastRebuild: position,
       lastAutoIncrement: givesAutoIncrement ? position : (tables.get(name)?.lastAutoIncrement ?? 0),
     });
   for (const { from, to } of renamedTables(readings[0] ?? [], database)) {
-    const positions = tables.get(quoted(from));
+    const positions = tables.get(quoteNamedTable(from));
     // If the new name is tracked, its table was dropped. The old name then stays, and counts as a table that is gone.
-    if (positions === undefined || tables.has(quoted(to))) continue;
-    tables.delete(quoted(from));
-    tables.set(quoted(to), positions);
+    if (positions === undefined || tables.has(quoteNamedTable(to))) continue;
+    tables.delete(quoteNamedTable(from));
+    tables.set(quoteNamedTable(to), positions);
   }
 }
 
@@ -59,8 +57,7 @@ async function readDefinition(name: string, query: MariadbRowQuery): Promise<str
   try {
     return String((await query(`SHOW CREATE TABLE ${name}`))[0]?.["Create Table"]);
   } catch (cause) {
-    if (cause instanceof OutlastError && MISSING_TABLE_ERRORS.has(errorNumberOf(cause.failure.cause ?? {})))
-      return "";
+    if (MISSING_TABLE_ERRORS.has(refusalNumberOf(cause))) return "";
     throw cause;
   }
 }
@@ -72,7 +69,7 @@ async function examineTables(
   report: (position: number) => void,
 ): Promise<void> {
   await query(SESSION);
-  let divisions: readonly StoredDivision[] | null = null;
+  let divisions: readonly StoredColumn[] | null = null;
   // The newest come first, because the result is at least the position of the first table that fails.
   for (const [name, positions] of [...unexamined].sort(([, a], [, b]) => b.lastRebuild - a.lastRebuild)) {
     const definition = await readDefinition(name, query);
@@ -81,7 +78,7 @@ async function examineTables(
     const tokens = sqlTokens(definition);
     if (tokens.includes("STORED") && tokens.includes("/")) {
       divisions ??= await listStoredDivisions(query);
-      if (divisions.some((each) => quoted(each).toLowerCase() === name.toLowerCase()))
+      if (divisions.some((each) => quoteNamedTable(each).toLowerCase() === name.toLowerCase()))
         report(positions.lastRebuild);
     }
     unexamined.delete(name);

@@ -1,10 +1,14 @@
 // Finds the tables that a statement may rebuild, which computes their stored generated columns again, and those that it renames. Pure.
 import { unquoteToken } from "../../sql-tokens.ts";
+import { quoteMariadbIdentifier } from "../base/column-values.ts";
 
 export interface NamedTable {
   readonly database: string;
   readonly table: string;
 }
+
+export const quoteNamedTable = ({ database, table }: NamedTable): string =>
+  [database, table].map(quoteMariadbIdentifier).join(".");
 
 const REBUILD =
   /^(?:(?:ALTER|OPTIMIZE|REPAIR) (?:ONLINE |IGNORE )*TABLES?|DROP INDEX|CREATE (?:OR REPLACE )?(?:\w+ )?INDEX)\b/;

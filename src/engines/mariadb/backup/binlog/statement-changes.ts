@@ -1,13 +1,12 @@
 // Finds the changes that a binlog holds as SQL statements instead of rows: those of a session with its own binlog_format, of a
 // table that is versioned by transaction ID, and of some DDL. Replaying one can give different data, for example if it calls UUID().
-import { gtidText } from "../../replication/gtid.ts";
 import { scanSqlTokens } from "../../sql-tokens.ts";
 import {
   type AutoIncrementTarget,
   isRepeatableAlterTable,
   redefinedAutoIncrementColumn,
 } from "./repeatable-alter-table.ts";
-import { type StatementEvent, statementsInRange } from "./statements.ts";
+import type { StatementEvent } from "./statements.ts";
 
 /** The quotation marks with backslash escapes: by default, with ANSI_QUOTES, and with NO_BACKSLASH_ESCAPES. */
 const QUOTING_MODES = [`'"`, "'", ""] as const;
@@ -79,23 +78,3 @@ export const isTableDdl = (text: string): boolean => DDL.test(statementHead(text
 
 export const dependsOnSystemTimeZone = ({ text, usesSystemTimeZone }: StatementEvent): boolean =>
   usesSystemTimeZone && !WITHOUT_TIMES.test(statementHead(text));
-
-export interface StatementChanges {
-  readonly count: number;
-  readonly firstGtid: string;
-}
-
-/** `directory` has the files under their archived names. Returns null if the range has none. */
-export async function findStatementChanges(
-  directory: string,
-  range: { readonly from: number; readonly to: number },
-  signal: AbortSignal,
-): Promise<StatementChanges | null> {
-  let [count, firstGtid] = [0, ""];
-  for await (const { text, gtid } of statementsInRange(directory, range, signal)) {
-    if (!isStatementChange(text)) continue;
-    count += 1;
-    firstGtid ||= gtidText(gtid);
-  }
-  return count === 0 ? null : { count, firstGtid };
-}

@@ -1,12 +1,12 @@
 // Reports an ALTER TABLE that gives AUTO_INCREMENT to an existing column and thereby numbers rows in an undefined order.
 // Its text is that of an ordinary migration, so the replay pauses before the statement and examines the table.
-import { OutlastError } from "../../../../core/outcome.ts";
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import { gtidText } from "../../replication/gtid.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { hasDefinedRowOrder } from "../binlog/altered-tables.ts";
+import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { autoIncrementTarget } from "../binlog/statement-changes.ts";
-import { errorNumberOf, type IsolatedMariadb } from "../isolated-server.ts";
+import { type IsolatedMariadb, refusalNumberOf } from "../isolated-server.ts";
 import type { StatementCheck } from "./replay.ts";
 
 /** `table` is quoted. A table or column that cannot be examined counts as affected. */
@@ -30,7 +30,7 @@ async function mayNumberDifferently(
     );
   } catch (cause) {
     // The server refused a query, for example because the name is in another character set.
-    if (cause instanceof OutlastError && errorNumberOf(cause.failure.cause ?? {}) > 0) return true;
+    if (refusalNumberOf(cause) > 0) return true;
     throw cause;
   }
 }
@@ -41,7 +41,7 @@ export function autoIncrementCheck(server: IsolatedMariadb): StatementCheck {
   return async ({ database, text, gtid }, pause): Promise<Problem[]> => {
     const target = autoIncrementTarget(text);
     if (target === null) return [];
-    const table = [target.database ?? database, target.table].map(quoteMariadbIdentifier).join(".");
+    const table = quoteNamedTable({ database: target.database ?? database, table: target.table });
     if (reported.has(table)) return [];
     await pause();
     if (!(await mayNumberDifferently(server, table, target.column))) return [];

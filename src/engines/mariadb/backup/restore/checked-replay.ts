@@ -2,11 +2,12 @@
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import { formatPlural } from "../../../../core/text/quantities.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
-import { findStatementChanges, type StatementChanges } from "../binlog/statement-changes.ts";
+import { gtidText } from "../../replication/gtid.ts";
+import { isStatementChange } from "../binlog/statement-changes.ts";
 import { autoIncrementCheck } from "./auto-increment-problems.ts";
 import { generatedValueCheck } from "./generated-value-problems.ts";
 import type { ReplayServer } from "./replay-server.ts";
-import { replayBinlogWithChecks } from "./replay.ts";
+import { replayBinlogWithChecks, type StatementCheck } from "./replay.ts";
 import { storedDivisionCheck } from "./stored-division-problems.ts";
 import { timeZoneCheck } from "./time-zone-problems.ts";
 
@@ -22,8 +23,14 @@ export function checkedReplay(
   from: number,
   { choice, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
 ): CheckedReplay {
-  const timeZone = timeZoneCheck(server, choice);
-  const checks = [timeZone.check, autoIncrementCheck(server), storedDivisionCheck(server)];
+  const timeZone = timeZoneCheck(server, { choice, directory });
+  const statementChanges = statementChangeCheck();
+  const checks = [
+    statementChanges.check,
+    timeZone.check,
+    autoIncrementCheck(server),
+    storedDivisionCheck(server),
+  ];
   const generatedValues = generatedValueCheck(server, { directory, signal });
   const tableProblems: Problem[] = [];
   let replayedTo = from;
@@ -35,10 +42,8 @@ export function checkedReplay(
       replayedTo = to;
     },
     async problems() {
-      if (replayedTo === from) return [];
-      const changes = await findStatementChanges(directory, { from, to: replayedTo }, signal);
       return [
-        ...statementProblems(changes),
+        ...statementChanges.problems(),
         ...(await timeZone.problems()),
         ...tableProblems,
         ...generatedValues.problems(),
@@ -47,13 +52,26 @@ export function checkedReplay(
   };
 }
 
-const statementProblems = (changes: StatementChanges | null): Problem[] =>
-  changes === null
-    ? []
-    : [
+/** Counts the changes in statement format during the replay, and reports them together. */
+function statementChangeCheck(): { readonly check: StatementCheck; problems(): Problem[] } {
+  let [count, firstGtid] = [0, ""];
+  return {
+    async check({ text, gtid }) {
+      if (isStatementChange(text)) {
+        count += 1;
+        firstGtid ||= gtidText(gtid);
+      }
+      return [];
+    },
+    problems() {
+      if (count === 0) return [];
+      return [
         unverified(
           "BINLOG_HAS_STATEMENTS",
-          `the binlog has ${formatPlural(changes.count, "change")} in statement format, the first at GTID ${changes.firstGtid}, so the restored rows may differ from the original ones`,
+          `the binlog has ${formatPlural(count, "change")} in statement format, the first at GTID ${firstGtid}, so the restored rows may differ from the original ones`,
           "read those statements with mariadb-binlog and check their tables; one that is deterministic has given the same rows",
         ),
       ];
+    },
+  };
+}

@@ -6,7 +6,7 @@
 //
 // MariaDB 11.8 logs the values of an INSERT, but not those of an UPDATE. Such a row is unverified if its column uses a setting, or is computed from an invalid date.
 import { join } from "node:path";
-import { OutlastError } from "../../../../core/outcome.ts";
+import type { OutlastError } from "../../../../core/outcome.ts";
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
@@ -20,11 +20,11 @@ import {
   decodeBinlogPosition,
   encodeBinlogPosition,
 } from "../binlog/position.ts";
-import type { NamedTable } from "../binlog/rebuilt-tables.ts";
+import { type NamedTable, quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { TABLE_MAP_EVENT } from "../binlog/row-images.ts";
 import { compareWrittenValues, readWrittenValues } from "../binlog/written-values.ts";
 import { GTID_EVENT } from "../binlog/stop-points.ts";
-import { errorNumberOf } from "../isolated-server.ts";
+import { refusalNumberOf } from "../isolated-server.ts";
 import { REPLAY_BINLOG_BASENAME, type ReplayServer, removeReplayBinlog } from "./replay-server.ts";
 
 /** In the body of a GTID event. */
@@ -67,11 +67,7 @@ async function* stepsOf(events: Events, range: BinlogRange): AsyncGenerator<Binl
   yield { from, to: range.to };
 }
 
-const quoted = ({ database, table }: NamedTable) =>
-  `${quoteMariadbIdentifier(database)}.${quoteMariadbIdentifier(table)}`;
-
-const isRefusal = (cause: unknown): cause is OutlastError =>
-  cause instanceof OutlastError && errorNumberOf(cause.failure.cause ?? {}) > 0;
+const isRefusal = (cause: unknown): cause is OutlastError => refusalNumberOf(cause) > 0;
 
 /** The applier takes its zone from the global one. If the server does not know the zone, the comparison reports the effect. */
 async function setGlobalTimeZone({ query }: ReplayServer, zone: string): Promise<void> {
@@ -88,13 +84,13 @@ async function readCheckedColumns(
   table: NamedTable,
 ): Promise<ReadonlyMap<number, CheckedColumn> | string> {
   try {
-    const rows = await query(`SHOW COLUMNS FROM ${quoted(table)}`);
+    const rows = await query(`SHOW COLUMNS FROM ${quoteNamedTable(table)}`);
     const columns = new Map<number, CheckedColumn>();
     if (!rows.some(({ Extra }) => String(Extra).includes("STORED GENERATED"))) return columns;
     function add(column: string, generated: CheckedColumn["generated"]): CheckedColumn {
       const index = rows.findIndex(({ Field }) => Field === column);
       const checked = columns.get(index) ?? {
-        name: `${quoted(table)}.${quoteMariadbIdentifier(column)}`,
+        name: `${quoteNamedTable(table)}.${quoteMariadbIdentifier(column)}`,
         generated,
       };
       columns.set(index, checked);
@@ -143,14 +139,14 @@ export function generatedValueCheck(
     eventsInRange((file) => join(directory, binlogFileName(REPLAY_BINLOG_BASENAME, file)), range, signal);
   const onUndecodable = (table: NamedTable, reason: string) =>
     causes.set(
-      quoted(table),
-      `the stored generated columns of ${quoted(table)} could not be compared with the binlog: ${reason}`,
+      quoteNamedTable(table),
+      `the stored generated columns of ${quoteNamedTable(table)} could not be compared with the binlog: ${reason}`,
     );
 
   async function compare(step: BinlogRange, written: BinlogRange): Promise<void> {
     const definitions = new Map<string, ReadonlyMap<number, CheckedColumn>>();
     async function columnsOf(table: NamedTable): Promise<ReadonlyMap<number, CheckedColumn>> {
-      const key = quoted(table);
+      const key = quoteNamedTable(table);
       const found = definitions.get(key) ?? (await readCheckedColumns(server, table));
       if (typeof found === "string") onUndecodable(table, found);
       const columns = typeof found === "string" ? new Map<number, CheckedColumn>() : found;

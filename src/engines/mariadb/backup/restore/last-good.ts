@@ -1,10 +1,9 @@
 // Finds the last point in time at which the user's query returned true, by rolling a backup forward in steps and
 // running the query at each stop.
-import { OutlastError } from "../../../../core/outcome.ts";
 import { clearDirectory } from "../../../../platform/runtime/files/files.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { isTruthyAnswer } from "../../../backup/validation-query.ts";
-import type { IsolatedMariadb } from "../isolated-server.ts";
+import { type IsolatedMariadb, refusalNumberOf } from "../isolated-server.ts";
 import { checkedReplay } from "./checked-replay.ts";
 import { loadMariadbBackup } from "./load.ts";
 import { readStopPoints } from "../binlog/scan.ts";
@@ -91,9 +90,7 @@ async function isQueryTrue(server: IsolatedMariadb, query: LastGoodSearchTask["q
   try {
     return isTruthyAnswer(await server.queryScalar(query));
   } catch (cause) {
-    const driverError = cause instanceof OutlastError ? cause.failure.cause : null;
-    if (MISSING_OBJECT_ERRORS.has((driverError as { readonly errno?: number } | null)?.errno ?? 0))
-      return false;
+    if (MISSING_OBJECT_ERRORS.has(refusalNumberOf(cause))) return false;
     throw cause;
   }
 }

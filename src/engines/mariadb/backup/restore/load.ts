@@ -23,7 +23,7 @@ import { withExactEvents } from "./event-time-zones.ts";
 import { MARIADB_SYSTEM_DATABASES, skipLoadedTables, dumpTableKey } from "./resume-dump.ts";
 import type { BinlogObservation } from "../binlog/stop-points.ts";
 import { DUMP_FILE } from "../base/dump.ts";
-import { changedDivisionProblems, checksumCommentsIn } from "../base/stored-divisions.ts";
+import { changedChecksumProblems, checksumCommentsIn } from "../base/column-checksums.ts";
 import { OBSERVATIONS_FILE, parseBinlogObservations } from "../binlog/observer.ts";
 import { loadPhysicalBackup, PHYSICAL_BACKUP_FILE } from "../base/physical.ts";
 import type { LoadedBinlog } from "../binlog/scan.ts";
@@ -135,7 +135,7 @@ async function loadDump(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "quer
   // The dump contains the source's own replication position, which is not the position of the backup.
   const gtidPosition = parseDumpGtid(head) ?? parseDumpGtid(tail);
   if (gtidPosition !== null) await server.query(`SET GLOBAL gtid_slave_pos = '${gtidPosition}'`);
-  const problems = await changedDivisionProblems(checksums, server.query);
+  const problems = await changedChecksumProblems(checksums, server.query);
   await server.stop();
   const startCoordinates = parseDumpCoordinates(head);
   return {

@@ -3,9 +3,8 @@
 import { unverified } from "../../../../core/problem.ts";
 import { gtidText } from "../../replication/gtid.ts";
 import { unquoteToken } from "../../sql-tokens.ts";
-import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { listStoredDivisions } from "../base/stored-divisions.ts";
-import { type NamedTable, rebuiltTables } from "../binlog/rebuilt-tables.ts";
+import { type NamedTable, quoteNamedTable, rebuiltTables } from "../binlog/rebuilt-tables.ts";
 import { isTableDdl, readingsOf } from "../binlog/statement-changes.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import type { StatementCheck } from "./replay.ts";
@@ -31,7 +30,6 @@ export function storedDivisionCheck(server: IsolatedMariadb): StatementCheck {
   /** Null if a table may be missing from the list. It may still have tables that were dropped. */
   let dividing: readonly DividingTable[] | null = null;
   const reported = new Set<string>();
-  const quoted = ({ database, table }: NamedTable) => [database, table].map(quoteMariadbIdentifier).join(".");
   return async ({ database, text, isUtf8, gtid }, pause) => {
     if (!isTableDdl(text)) return [];
     const readings = readingsOf(text);
@@ -39,7 +37,7 @@ export function storedDivisionCheck(server: IsolatedMariadb): StatementCheck {
     const isName = (written: string, each: DividingTable, part: keyof NamedTable) =>
       comparableName(written, each, isUtf8) === comparableName(each[part], each, isUtf8);
     const isAffected = (each: DividingTable) =>
-      !reported.has(quoted(each)) &&
+      !reported.has(quoteNamedTable(each)) &&
       targets.some(
         (target) => isName(target.database, each, "database") && isName(target.table, each, "table"),
       );
@@ -47,7 +45,7 @@ export function storedDivisionCheck(server: IsolatedMariadb): StatementCheck {
       await pause();
       dividing = await listDividingTables(server);
     }
-    const affected = [...new Set(dividing?.filter(isAffected).map(quoted))];
+    const affected = [...new Set(dividing?.filter(isAffected).map(quoteNamedTable))];
     for (const table of affected) reported.add(table);
 
     const tokens = readings.flat();

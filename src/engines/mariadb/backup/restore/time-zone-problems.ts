@@ -41,14 +41,13 @@ function zoneMismatch(recorded: readonly (string | undefined)[], local: string) 
 /** `check` counts the statements during the replay, and `problems` reports them together afterwards. */
 export function timeZoneCheck(
   server: IsolatedMariadb,
-  { backup, logs }: RestoreTask["choice"],
+  { choice: { backup, logs }, directory }: Pick<RestoreTask, "choice" | "directory">,
 ): { readonly check: StatementCheck; problems(): Promise<Problem[]> } {
   let [count, firstGtid] = [0, ""];
   const files = new Set<number>();
   async function hasUnobservedFile(): Promise<boolean> {
-    const [row] = await server.query("SELECT @@datadir AS directory");
     const range = { from: backup.to, to: logs.at(-1)?.to ?? backup.to };
-    const unobserved = await unobservedBinlogFiles(String(row?.["directory"]), range, logs);
+    const unobserved = await unobservedBinlogFiles(directory, range, logs);
     return [...files].some((file) => unobserved.has(file));
   }
   return {
