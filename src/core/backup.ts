@@ -179,6 +179,14 @@ export interface BackupRecord {
   readonly lastStatement?: number;
   /** MariaDB archive batch: the position of its last statement that used the system time zone. Absent if it has none. */
   readonly lastTimeZoneStatement?: number;
+  /** MariaDB archive batch: the position of its last row event whose replay may give a stored generated column another value. Absent if it has none. */
+  readonly lastGeneratedWrite?: number;
+  /** MariaDB: the quoted name of that event's table. In a dump: that of a table whose stored generated values a load will change. */
+  readonly generatedTable?: string;
+  /** MariaDB archive batch: checksums of the names of the tables that may have stored generated columns at its end. Absent if they are unknown. */
+  readonly storedTables?: string;
+  /** MariaDB archive batch: checksums of the names of the tables whose DDL was judged by their definition after its end. Absent if there are none. */
+  readonly examinedTables?: string;
   /** MariaDB: the source's system time zone, as "ABBREVIATION:CHECKSUM". Absent in records that earlier releases wrote. */
   readonly systemTimeZone?: string;
   /** MariaDB archive batch: the Unix time at which the server run of `systemTimeZone` began. Absent if the batch ends in that run. */

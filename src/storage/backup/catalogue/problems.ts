@@ -8,7 +8,12 @@ import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import { zoneChecksum } from "../../../engines/mariadb/backup/system-time-zone.ts";
 
 export interface CatalogueProblem {
-  readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY" | "BACKUP_NOT_PROVEN" | "BINLOG_HAS_STATEMENTS";
+  readonly code:
+    | "BACKUP_LOG_MISSING"
+    | "BACKUP_EMPTY"
+    | "BACKUP_NOT_PROVEN"
+    | "BINLOG_HAS_STATEMENTS"
+    | "GENERATED_VALUES_DIFFER";
   readonly what: string;
   readonly next: string;
 }
@@ -118,7 +123,7 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
       {
         code: "BINLOG_HAS_STATEMENTS",
         what: `since base backup ${backup.id}, the binlog has statements whose replay may give different rows; a restore names them`,
-        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or rebuilds a table with a stored division, or server restarts while no archiver ran",
+        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or alters a table with a stored generated column, or server restarts while no archiver ran",
       },
     ];
   if (!hasAfterBackup("lastTimeZoneStatement")) return [];
@@ -131,6 +136,35 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
       code: "BINLOG_HAS_STATEMENTS",
       what: `since base backup ${backup.id}, statements used the source's system time zone, which ${zones.includes(null) ? "was not recorded" : "has changed"}, so restored times may be shifted`,
       next: "run 'outlast backup now'",
+    },
+  ];
+}
+
+/** Reports a problem if a restore to the latest point would compute stored generated values again that depend on the writer's settings. */
+export function generatedWriteProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+  const marked = records.filter(({ generatedTable }) => generatedTable !== undefined);
+  const backup = marked.length === 0 ? undefined : latestBackupReach(records)?.backup;
+  if (backup === undefined) return [];
+  if (backup.generatedTable !== undefined)
+    return [
+      {
+        code: "GENERATED_VALUES_DIFFER",
+        what: `base backup ${backup.id} is a dump, and loading it may give a stored generated column of ${backup.generatedTable} other values; a restore checks each column`,
+        next: "allow physical backups (docs/how-to/backup.md#mariadb), or make the column an ordinary one; then run 'outlast backup now'",
+      },
+    ];
+  const last = marked
+    .filter(
+      ({ cluster, lastGeneratedWrite = -1 }) => cluster === backup.cluster && lastGeneratedWrite >= backup.to,
+    )
+    .toSorted((a, b) => a.to - b.to)
+    .at(-1);
+  if (last === undefined) return [];
+  return [
+    {
+      code: "GENERATED_VALUES_DIFFER",
+      what: `since base backup ${backup.id}, the binlog has writes whose replay may give stored generated columns other values, most recently to ${last.generatedTable}; a restore checks each column`,
+      next: "if such a column uses a TIMESTAMP, a division or an invalid date, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
     },
   ];
 }

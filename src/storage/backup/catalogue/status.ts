@@ -15,6 +15,7 @@ import { backupReaches } from "./catalogue.ts";
 import { currentClusters } from "./clusters.ts";
 import {
   failedRestoreTestProblems,
+  generatedWriteProblems,
   lastPassedRestoreTest,
   missingRowsProblems,
   statementChangeProblems,
@@ -182,7 +183,9 @@ export function backupStatus(
       ...failedRestoreTestProblems(records),
       ...unreachableLogProblems(records),
     ].map((problem) => problemFromFailure("failing", problem)),
-    ...statementChangeProblems(records).map((problem) => problemFromFailure("unknown", problem)),
+    ...[...statementChangeProblems(records), ...generatedWriteProblems(records)].map((problem) =>
+      problemFromFailure("unknown", problem),
+    ),
     ...(ageMs !== null && ageMs <= recoveryPointMs && rules.isScheduleAssumed !== true
       ? overdueBaseBackupProblems(records, rules.schedule, nowMs)
       : []),

@@ -25,6 +25,14 @@ const OPTIONAL_FIELDS = [
   "config",
   "failed",
 ] as const;
+/** A record has these only if they have a value. */
+const OMITTED_NUMBER_FIELDS = [
+  "lastStatement",
+  "lastTimeZoneStatement",
+  "lastGeneratedWrite",
+  "serverStartSecond",
+] as const;
+const OMITTED_TEXT_FIELDS = ["systemTimeZone", "storedTables", "examinedTables"] as const;
 /** Not a comma, because commas separate labels. */
 const PART_SEPARATOR = "+";
 
@@ -42,10 +50,8 @@ export function recordToLabels(
     ...OPTIONAL_FIELDS,
     "brought",
     "rows",
-    "lastStatement",
-    "lastTimeZoneStatement",
-    "systemTimeZone",
-    "serverStartSecond",
+    ...OMITTED_NUMBER_FIELDS,
+    ...OMITTED_TEXT_FIELDS,
     "snapshot",
   ] as const;
   return [
@@ -54,6 +60,9 @@ export function recordToLabels(
       const value = record[field] ?? null;
       return value === null ? [] : [`${field}=${value}`];
     }),
+    ...(record.generatedTable === undefined
+      ? []
+      : [`generatedTable=${Buffer.from(record.generatedTable).toString("base64url")}`]),
     ...(record.parts == null ? [] : [`parts=${record.parts.join(PART_SEPARATOR)}`]),
     ...(record.branch == null ? [] : [`branch=${formatBranch(record.branch)}`]),
   ];
@@ -77,6 +86,13 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
   if (["at", "since"].some((field) => Number.isNaN(Date.parse(fields.get(field) ?? "")))) return null;
   const branch = parseBranch(fields.get("branch") ?? "");
   if (fields.has("branch") && branch === null) return null;
+  const presentFields = <Field extends string, Value>(
+    names: readonly Field[],
+    parse: (text: string) => Value,
+  ) =>
+    Object.fromEntries(
+      names.filter((name) => fields.has(name)).map((name) => [name, parse(fields.get(name) ?? "")]),
+    ) as Partial<Record<Field, Value>>;
   return {
     ...(Object.fromEntries([...texts, ...numbers]) as Pick<
       BackupRecord,
@@ -94,14 +110,9 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
     manifest: fields.get("manifest") ?? null,
     branch,
     mark: fields.get("mark") ?? null,
-    ...(fields.has("lastStatement") ? { lastStatement: Number(fields.get("lastStatement")) } : {}),
-    ...(fields.has("lastTimeZoneStatement")
-      ? { lastTimeZoneStatement: Number(fields.get("lastTimeZoneStatement")) }
-      : {}),
-    ...(fields.has("systemTimeZone") ? { systemTimeZone: fields.get("systemTimeZone") ?? "" } : {}),
-    ...(fields.has("serverStartSecond")
-      ? { serverStartSecond: Number(fields.get("serverStartSecond")) }
-      : {}),
+    ...presentFields(OMITTED_NUMBER_FIELDS, Number),
+    ...presentFields(OMITTED_TEXT_FIELDS, String),
+    ...presentFields(["generatedTable"], (text) => Buffer.from(text, "base64url").toString()),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,

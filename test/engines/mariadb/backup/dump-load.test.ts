@@ -3,9 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
 import type { BackupRepository } from "../../../../src/engines/backup/repository-contract.ts";
+import { isChangedByLoad } from "../../../../src/engines/mariadb/backup/base/load-forecast.ts";
+import { listStoredColumns } from "../../../../src/engines/mariadb/backup/base/stored-columns.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { dumpLines } from "../../../../src/engines/mariadb/backup/restore/dump-lines.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { generatedWriteProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
 import { restoreAndVerify } from "../../../../src/storage/backup/restore/restore-test.ts";
 import { withRestoreSteps } from "../../../../src/storage/backup/restore/progress.ts";
 import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
@@ -32,11 +35,25 @@ test("a stored column that depends on the time zone through a virtual one is rep
     problems.map(({ code, cause }) => [code, /`shop`\S+/.exec(cause)?.[0]]),
     [["GENERATED_VALUES_DIFFER", "`shop`.`tokyo`.`x`"]],
   );
+  assert.match(generatedWriteProblems(await rig.records("indirect"))[0]?.what ?? "", /`shop`.`tokyo`/);
+  await server.sql("DROP TABLE shop.tokyo");
+  await rig.take(server, "indirect");
+  assert.deepEqual(generatedWriteProblems(await rig.records("indirect")), []);
 });
 
 test("exactly the stored divisions that a load changes are reported", async () => {
   await using server = await startServer(["div-precision-increment=6"]);
-  const types = ["char(60)", "double", "float", "decimal(40, 30)", "decimal(9, 2)", "int"];
+  const types = [
+    "char(60)",
+    "double",
+    "float",
+    "decimal(40, 30)",
+    "decimal(9, 2)",
+    "int",
+    "double(9, 3)",
+    "text",
+    "time(6)",
+  ];
   await server.sql(
     "USE shop",
     ...types.flatMap((type) => create(`global ${type}`, `${type} AS (n / 7)`)),
@@ -68,6 +85,11 @@ test("exactly the stored divisions that a load changes are reported", async () =
       .sort(),
     different.map((name) => `${name} GENERATED_VALUES_DIFFER failing`).sort(),
   );
+  const forecast: string[] = [];
+  for (const column of await listStoredColumns(server.sql))
+    if (await isChangedByLoad({ ...column, isVersioned: column.table === "history" }, server.sql, server.sql))
+      forecast.push(column.table);
+  assert.deepEqual(forecast.sort(), different.sort());
   const task = { ...rig.task(server, "divisions"), driver, clock, choice: choiceOf(backup), queries: [] };
   await assert.rejects(
     restoreAndVerify({ ...task, directory: await rig.newDirectory(), isRestoreTest: true }),

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { test } from "node:test";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { generatedWriteProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
 import { type MysqlServer, provisionTestMariadb } from "../../targets/servers/mysql-server.ts";
 import { allowPhysical } from "./model/rig.ts";
 import { BINLOG_VARIANTS, rig, startServer } from "./spool-rig.ts";
@@ -44,6 +45,9 @@ async function restoreAfter(workload: string, { settings = [], zones, base, step
   assert.ok("backup" in choice);
   process.env["TZ"] = zones[1];
   const { problems = [], run, directory } = await rig.restore(choice);
+  const isForecast = generatedWriteProblems(await rig.records(workload)).length > 0;
+  // The status cannot know the writer's settings, so it also reports the inserts that "default" replays exactly.
+  assert.equal(isForecast, problems.length > 0 || (workload === "default" && !keepsLoggedValues));
   const leftovers = (await readdir(directory)).filter((name) => /\.(?:\d{6}|index|state|idx)$/.test(name));
   assert.deepEqual(leftovers, []);
   await using copy = await run();

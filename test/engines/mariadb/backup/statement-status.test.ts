@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
-import { lastAffectedStatement } from "../../../../src/engines/mariadb/backup/binlog/altered-tables.ts";
+import { lastAffectedStatement } from "../../../../src/engines/mariadb/backup/findings/altered-tables.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
-import { statementChangeProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
+import {
+  generatedWriteProblems,
+  statementChangeProblems,
+} from "../../../../src/storage/backup/catalogue/problems.ts";
 import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
 import {
   leaveSpool,
@@ -65,6 +68,17 @@ const AFFECTED = {
     "CREATE INDEX i ON t (x)",
     "RENAME TABLE t TO u",
     "CREATE TABLE t (n int)",
+  ],
+  "DDL that hides a renumbering": [
+    "CREATE TABLE t (id int, KEY (id))",
+    "INSERT INTO t VALUES (NULL)",
+    "ALTER TABLE t MODIFY id int AUTO_INCREMENT",
+    "ALTER TABLE t ADD PRIMARY KEY (id)",
+  ],
+  "DDL that hides a rebuilt stored division": [
+    `CREATE TABLE t ${DIVIDING}`,
+    "ALTER TABLE t ADD y int AS (n + 1) STORED",
+    "ALTER TABLE t MODIFY x char(60)",
   ],
 };
 
@@ -133,8 +147,40 @@ test("a source that cannot be asked makes the status report the statement, and a
   assert.ok(isReported(await rig.records("refused")));
 });
 
+test("a write to a stored column that uses a setting is reported until a base backup follows, also from a spool", async () => {
+  await using server = await startServer();
+  const table = "shop.`größe, netto`";
+  const forecast = async () => generatedWriteProblems(await rig.records("written"))[0]?.what ?? null;
+  // Every version computes the columns of a table with a UNIQUE key on a BLOB again.
+  await server.sql(
+    `CREATE TABLE ${table} (n int, x char(60) AS (n / 7) STORED, b blob UNIQUE)`,
+    "CREATE TABLE shop.dated (d date, other date, y int AS (year(d)) STORED, b blob UNIQUE)",
+  );
+  const { task } = await leaveSpool(server, "written", () =>
+    server.sql(`INSERT INTO ${table} (n) VALUES (1)`),
+  );
+  await driver.archiveSpool(task);
+  assert.match((await forecast()) ?? "", /`shop`.`größe, netto`/);
+
+  await using archiver = await startNextArchiver(task);
+  const afterBatch = async (...statements: string[]) => {
+    await server.sql(...statements);
+    await archiver.archiveBatch();
+    return await forecast();
+  };
+  assert.notEqual(await afterBatch(order(2)), null);
+  await rig.take(server, "written");
+  const dated = (d: string) => `INSERT INTO shop.dated (d, other) VALUES ('${d}', '0000-00-00')`;
+  assert.equal(await afterBatch(order(3), dated("2028-02-29"), `DELETE FROM ${table}`), null);
+  assert.match((await afterBatch(dated("0000-00-00"))) ?? "", /`dated`/);
+  assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (2)`)) ?? "", /größe/);
+  assert.ok(!isReported(await rig.records("written")), "a base backup cannot help, so none is scheduled");
+});
+
 test("a source that never answers delays a batch for a limited time", { timeout: 20_000 }, async () => {
-  const tables = new Map([["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0 }]]);
+  const tables = new Map([
+    ["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0, mayHaveHadStoredColumn: false }],
+  ]);
   const frozen = { displayName: "frozen", connect: () => Promise.withResolvers<never>().promise };
   assert.equal(await lastAffectedStatement(tables, frozen, signal), 7);
 });

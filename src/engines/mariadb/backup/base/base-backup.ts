@@ -22,7 +22,7 @@ export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRec
   const startedMs = clock.nowMs();
   const settings = await readServerSettings(source.query);
   const systemTimeZone = await readSystemTimeZone(source.query);
-  const { at, since, position, bytes, snapshot, file } = await storeBackup(source, task);
+  const { at, since, position, bytes, snapshot, file, generatedTable } = await storeBackup(source, task);
   const config = await repository.storeText(
     JSON.stringify(settings),
     { id, file: STORED_SETTINGS_FILE },
@@ -50,6 +50,7 @@ export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRec
     config: config.snapshot,
     mark: source.dataCreatedSecond,
     systemTimeZone,
+    ...(generatedTable === undefined ? {} : { generatedTable }),
   };
   await repository.storeRecord(record, signal);
   return record;

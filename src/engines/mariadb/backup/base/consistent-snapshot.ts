@@ -15,7 +15,9 @@ import { locatePreparedXa, preparedXaAt, type PreparedXaEvents } from "./prepare
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
-import { listStoredColumns, type StoredColumn } from "./stored-columns.ts";
+import { listStoredColumns } from "./stored-columns.ts";
+import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
+import { isChangedByLoad } from "./load-forecast.ts";
 import { checksumComment } from "./column-checksums.ts";
 import { type DumpedTable, dumpTableRows, isTableUnchanged, listDumpedTables } from "./table-rows.ts";
 import { refuseZoneDependentColumns } from "./unsupported-tables.ts";
@@ -66,6 +68,8 @@ export interface DumpSnapshot extends Disposable {
   readonly omittedViews: readonly OmittedView[];
   readonly preparedXa: readonly PreparedXaEvents[];
   inserts(table: DumpedTable): AsyncIterable<Buffer>;
+  /** The quoted name of a table that has been read, and whose stored generated values a load will change. A clone has none. */
+  tableChangedByLoad(): string | null;
 }
 
 export const DUMP_SESSION = `SET NAMES utf8mb4, SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
@@ -125,6 +129,16 @@ export async function openDumpSnapshot(
     const schemaAfter = await readSchema();
     if (schemaAfter.version === schemaBefore.version) {
       const resources = cleanup.move();
+      let changedTable: string | null = null;
+      async function* checksums(table: DumpedTable): AsyncGenerator<Buffer> {
+        for (const stored of checksummed) {
+          if (stored.database !== table.database || stored.table !== table.name) continue;
+          const column = { ...stored, isVersioned: table.isVersioned };
+          yield await checksumComment(column, query);
+          if (changedTable === null && (await isChangedByLoad(column, query, source.query)))
+            changedTable = quoteNamedTable(column);
+        }
+      }
       return {
         checkpoint,
         since,
@@ -134,8 +148,9 @@ export async function openDumpSnapshot(
         omittedViews: schemaAfter.omittedViews,
         preparedXa,
         async *inserts(table) {
-          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, checksummed, clone);
+          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, checksums(table), clone);
         },
+        tableChangedByLoad: () => changedTable,
         [Symbol.dispose]: () => resources.dispose(),
       };
     }
@@ -152,14 +167,12 @@ async function* readTable(
   client: MysqlConnection,
   query: MariadbRowQuery,
   source: DumpSource,
-  checksummed: readonly StoredColumn[] = [],
+  checksums: AsyncIterable<Buffer> | Iterable<Buffer> = [],
   clone?: CloneAllowances,
 ): AsyncGenerator<Buffer> {
   await refuseZoneDependentColumns(table, query, source.displayName);
   yield* dumpTableRows(table, client);
-  for (const column of checksummed)
-    if (column.database === table.database && column.table === table.name)
-      yield await checksumComment({ ...column, isVersioned: table.isVersioned }, query);
+  yield* checksums;
   await clone?.afterRows(table, query);
   // The metadata lock is still held. A table that was renamed into this one's place would have given its own rows.
   if (!(await isTableUnchanged(table, source.query)))

@@ -54,6 +54,13 @@ export const listStoredColumns = async (query: MariadbRowQuery): Promise<StoredC
       type: String(type),
     }));
 
+/** Whether the expression itself has a division, or a function that reads a setting other than the time zone. */
+export const readsSettingDirectly = (expression: string): boolean =>
+  sqlTokens(expression.toUpperCase()).some(
+    (token, index, tokens) =>
+      token === "/" || (SETTING_FUNCTIONS.has(token) && /^(?:\(|FROM)$/.test(tokens[index + 1] ?? "")),
+  );
+
 /** `columns` has the table's other columns, by their quoted names in upper case. */
 function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Source>): SettingDependence {
   const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
@@ -76,16 +83,13 @@ function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Sour
     return { ...source, isConverted: isTemporal && !staysString && CONVERTED_TYPE.test(source.type) };
   });
   const dateSources = [...new Set(sources.flatMap((source) => source.dateSources))];
-  const isSettingFunction = (token: string, index: number) =>
-    SETTING_FUNCTIONS.has(token) && /^(?:\(|FROM)$/.test(tokens[index + 1] ?? "");
   return {
     usesSetting:
       mayDependOnZone(column, []) ||
       sources.some(({ usesSetting, isConverted }) => usesSetting || isConverted) ||
       (isTemporal && sources.length > 0 && dateSources.length === 0) || // a date that is made from numbers
       (tokens.includes("CONVERT_TZ") && tokens.includes("'SYSTEM'")) ||
-      tokens.includes("/") ||
-      tokens.some(isSettingFunction),
+      readsSettingDirectly(column.expression),
     dateSources,
   };
 }

@@ -8,6 +8,7 @@ import type { BinlogCheckpoint } from "../source-clock.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { readSystemTimeZone } from "../system-time-zone.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
+import { storedTableList } from "../findings/examine-source.ts";
 import { removeChangedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
@@ -44,6 +45,8 @@ export async function openActiveBinlogSpool(
   // The zone changes with a restart of the server, which ends this archiver.
   const systemTimeZone = await readSystemTimeZone(source.query);
   const serverStartSecond = await readServerStartSecond(source.query);
+  const listedTables = storedTableList(source, signal);
+  await listedTables.refresh();
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   const { cluster } = origin;
   let batchStart = originStartPosition(origin);
@@ -76,6 +79,7 @@ export async function openActiveBinlogSpool(
   async function storeBatch(
     id: string,
     { position, at }: BinlogCheckpoint,
+    storedTables = listedTables,
   ): Promise<BackupRecord | "not-contiguous"> {
     // Checked after the position is fixed, so that the batch has nothing from after a change.
     hasServerChanged ||= !(await source.isSameServer());
@@ -85,7 +89,11 @@ export async function openActiveBinlogSpool(
     clockOffsetMs = clockOffsetTo(seenMs);
     const since = new Date(seenMs).toISOString();
     const end = { id, to: position, at, since };
-    const record = await storeBinlogBatch(task, await describe(), end, source, lastBatch);
+    const record = await storeBinlogBatch(task, await describe(), end, {
+      source,
+      storedTables,
+      previous: lastBatch,
+    });
     lastBatch = record;
     // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
     // this batch.
@@ -112,7 +120,8 @@ export async function openActiveBinlogSpool(
       trimmedEnd ??= await trimSpoolToBatch(spoolDirectory, batchStart, records, source);
       // A batch whose upload failed may have reached further.
       shippedPosition = batchStart;
-      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd);
+      // This batch may end before the tables were listed.
+      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd, storedTableList(source, signal));
     } catch (cause) {
       // The spool waits for the repository, unless it may be the cause: restic's cache can be on the same file system.
       if (!signal.aborted && (await isFileSystemFilledBy(spoolDirectory))) await discardIfCopied(records);

@@ -9,6 +9,7 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import { archivedLogEnd } from "../../../backup/coverage.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
+import { storedTableList } from "../findings/examine-source.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
 import { keptWarning, removeUndescribedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
@@ -104,7 +105,7 @@ async function archiveSpool(
       at,
       since: new Date(sinceMs).toISOString(),
     },
-    source,
+    { source, storedTables: storedTableList(source, task.signal), previous: null },
   );
   task.progress(`archived the binlog left in ${task.directory}, up to ${at}`);
   return problem;

@@ -35,6 +35,17 @@ export function rebuiltTables(tokens: readonly string[], database: string): Name
   return tables;
 }
 
+/** Returns each table that follows the keyword TABLE, as in CREATE TABLE or CONVERT PARTITION … TO TABLE. The parameters are those of `rebuiltTables`. */
+export function tablesAfterKeyword(tokens: readonly string[], database: string): NamedTable[] {
+  const upper = tokens.map((token) => token.toUpperCase());
+  return upper.flatMap((keyword, keywordIndex) => {
+    if (keyword !== "TABLE") return [];
+    let index = keywordIndex + 1;
+    for (const word of ["IF", "NOT", "EXISTS", "."]) if (upper[index] === word) index += 1;
+    return tableAt(tokens, index, database);
+  });
+}
+
 /** Returns the renamings of RENAME TABLE or ALTER TABLE in their order. The parameters are those of `rebuiltTables`. */
 export function renamedTables(
   tokens: readonly string[],

@@ -3,7 +3,7 @@
 import { type Problem, unverified } from "../../../../core/problem.ts";
 import { gtidText } from "../../replication/gtid.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
-import { hasDefinedRowOrder } from "../binlog/altered-tables.ts";
+import { hasDefinedRowOrder } from "../findings/altered-tables.ts";
 import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { autoIncrementTarget } from "../binlog/statement-changes.ts";
 import { type IsolatedMariadb, refusalNumberOf } from "../isolated-server.ts";

@@ -1,30 +1,30 @@
 // Finds the statements of a batch that a restore may report because of their table's definition (restore/auto-increment-problems.ts,
 // restore/stored-division-problems.ts). The archiver sees only the table as it is now, and counts one that it cannot examine as affected.
-import { once } from "node:events";
-import { OutlastError } from "../../../../core/outcome.ts";
-import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import { sqlTokens } from "../../sql-tokens.ts";
-import { closeMysqlConnection } from "../../target/connect.ts";
 import type { StoredColumn } from "../base/stored-columns.ts";
 import { listStoredDivisions } from "../base/stored-divisions.ts";
-import { boundedQuery } from "../bounded-query.ts";
 import { refusalNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
-import type { MariadbBackupSource } from "../source.ts";
-import { quoteNamedTable, rebuiltTables, renamedTables } from "./rebuilt-tables.ts";
-import { autoIncrementTarget, isTableDdl, readingsOf } from "./statement-changes.ts";
-import type { BinlogStatement } from "./statements.ts";
+import { type ExaminedSource, examineSource } from "./examine-source.ts";
+import { type NamedTable, quoteNamedTable, rebuiltTables, renamedTables } from "../binlog/rebuilt-tables.ts";
+import { autoIncrementTarget, isTableDdl, readingsOf } from "../binlog/statement-changes.ts";
+import type { BinlogStatement } from "../binlog/statements.ts";
 
 /** For connecting and all queries of one batch together. */
 const EXAMINE_TIMEOUT_MS = 5_000;
-/** The server's sql_mode could hide the engine in SHOW CREATE TABLE. */
-const SESSION = "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, lock_wait_timeout = 5";
 
 /** The error numbers for an unknown database and table. */
 const MISSING_TABLE_ERRORS = new Set([1049, 1146]);
 
-/** By quoted name, the positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
-export type AlteredTables = Map<string, { readonly lastRebuild: number; readonly lastAutoIncrement: number }>;
+interface AlteredTable {
+  /** The positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
+  readonly lastRebuild: number;
+  readonly lastAutoIncrement: number;
+  readonly mayHaveHadStoredColumn: boolean;
+}
+
+/** By quoted name. */
+export type AlteredTables = Map<string, AlteredTable>;
 
 /** InnoDB copies the rows in the order of the primary key. `definition` is from SHOW CREATE TABLE. */
 export const hasDefinedRowOrder = (definition: string): boolean =>
@@ -34,15 +34,19 @@ export const hasDefinedRowOrder = (definition: string): boolean =>
 export function trackAlteredTables(
   tables: AlteredTables,
   { database, text, position }: BinlogStatement & { readonly position: number },
+  mayBeStored: (table: NamedTable) => boolean,
 ): void {
   if (!isTableDdl(text)) return;
   const readings = readingsOf(text);
   const givesAutoIncrement = autoIncrementTarget(text) !== null;
-  for (const name of readings.flatMap((tokens) => rebuiltTables(tokens, database)).map(quoteNamedTable))
-    tables.set(name, {
+  for (const table of readings.flatMap((tokens) => rebuiltTables(tokens, database))) {
+    const earlier = tables.get(quoteNamedTable(table));
+    tables.set(quoteNamedTable(table), {
       lastRebuild: position,
-      lastAutoIncrement: givesAutoIncrement ? position : (tables.get(name)?.lastAutoIncrement ?? 0),
+      lastAutoIncrement: givesAutoIncrement ? position : (earlier?.lastAutoIncrement ?? 0),
+      mayHaveHadStoredColumn: earlier?.mayHaveHadStoredColumn === true || mayBeStored(table),
     });
+  }
   for (const { from, to } of renamedTables(readings[0] ?? [], database)) {
     const positions = tables.get(quoteNamedTable(from));
     // If the new name is tracked, its table was dropped. The old name then stays, and counts as a table that is gone.
@@ -68,14 +72,14 @@ async function examineTables(
   query: MariadbRowQuery,
   report: (position: number) => void,
 ): Promise<void> {
-  await query(SESSION);
   let divisions: readonly StoredColumn[] | null = null;
   // The newest come first, because the result is at least the position of the first table that fails.
   for (const [name, positions] of [...unexamined].sort(([, a], [, b]) => b.lastRebuild - a.lastRebuild)) {
     const definition = await readDefinition(name, query);
     if (!hasDefinedRowOrder(definition)) report(positions.lastAutoIncrement);
-    // The list opens every table of the server, so it is read only if the definition leaves a doubt.
     const tokens = sqlTokens(definition);
+    if (positions.mayHaveHadStoredColumn && !tokens.includes("STORED")) report(positions.lastRebuild);
+    // The list opens every table of the server, so it is read only if the definition leaves a doubt.
     if (tokens.includes("STORED") && tokens.includes("/")) {
       divisions ??= await listStoredDivisions(query);
       if (divisions.some((each) => quoteNamedTable(each).toLowerCase() === name.toLowerCase()))
@@ -85,10 +89,10 @@ async function examineTables(
   }
 }
 
-/** Returns the position of the last statement that may be affected, or 0. `source` is null if no server can be asked. */
+/** Returns the position of the last statement that may be affected, or 0. */
 export async function lastAffectedStatement(
   tables: AlteredTables,
-  source: Pick<MariadbBackupSource, "connect" | "displayName"> | null,
+  source: ExaminedSource,
   signal: AbortSignal,
 ): Promise<number> {
   const unexamined = new Map(tables);
@@ -96,22 +100,10 @@ export async function lastAffectedStatement(
   const report = (position: number) => {
     last = Math.max(last, position);
   };
-  if (tables.size > 0 && source !== null)
-    await withTimeout(EXAMINE_TIMEOUT_MS, signal, async (bounded) => {
-      // A timeout closes the connection, so this is not the one that holds the archiver's lock.
-      const examine = async () => {
-        const client = await source.connect();
-        using _closed = { [Symbol.dispose]: () => closeMysqlConnection(client) };
-        await examineTables(
-          unexamined,
-          boundedQuery(client, null, bounded, source.displayName).query,
-          report,
-        );
-      };
-      await Promise.race([examine(), once(bounded, "abort")]).catch((cause: unknown) => {
-        if (!(cause instanceof OutlastError)) throw cause;
-      });
-    });
+  if (tables.size > 0)
+    await examineSource(source, EXAMINE_TIMEOUT_MS, signal, (query) =>
+      examineTables(unexamined, query, report),
+    );
   for (const { lastRebuild } of unexamined.values()) report(lastRebuild);
   return last;
 }
