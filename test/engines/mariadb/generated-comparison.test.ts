@@ -81,4 +81,17 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     await sql(primary, rebuild("keyed"), rebuild("keyless"));
     await reported();
   });
+
+  test("tables that cannot be compared are reported if a stored column uses a setting", async () => {
+    await sql(
+      primary,
+      `CREATE TABLE app.aria (a INT PRIMARY KEY, s ${QUOTIENT} STORED) ENGINE = Aria`,
+      "CREATE TABLE app.equal_aria (a INT, s INT AS (a + 1) STORED) ENGINE = Aria",
+      "INSERT INTO app.keyless (a) SELECT 7 FROM app.seq_1_to_100000",
+    );
+    const [problem] = await reported("GENERATED_VALUES_DIFFER aria keyless");
+    assert.deepEqual([problem?.unverified, problem?.promotion], [true, undefined]);
+    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "TRUNCATE app.keyless");
+    await reported();
+  });
 });

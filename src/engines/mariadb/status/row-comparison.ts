@@ -16,6 +16,7 @@ import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
+import { listStoredTables } from "../backup/base/stored-tables.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";
@@ -32,6 +33,7 @@ import {
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
+import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
 export interface RowComparison extends AsyncDisposable {
   /** Returns what has been found, and compares with `leader` from now on. Null means that the member has no source. */
@@ -75,6 +77,7 @@ async function compareRows(
   member: MemberSpec,
   source: MemberAddress,
   differences: Differences,
+  uncompared: UncomparedTables,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -112,7 +115,9 @@ async function compareRows(
     const text = checksumQuery(range);
     const sumOf = ([row]: readonly MariadbRow[]) => BigInt(String(row?.["sum"]));
     const expected = sumOf(await query(primary, text));
-    if (!(await hasCaughtUp())) return "lagging";
+    const isCurrent = await hasCaughtUp();
+    uncompared.recordAttempt(isCurrent);
+    if (!isCurrent) return "lagging";
     const difference = expected - sumOf(await timedReplicaQuery(text));
     if (difference === 0n) return difference;
     return sumOf(await query(uncommitted, text)) === expected ? difference : "changing";
@@ -142,16 +147,17 @@ async function compareRows(
     recheckAtMs = isRepaired ? recheckAtMs : clock.nowMs() + RETRY_MS;
   }
 
-  /** Returns false if the range must be compared again. */
-  async function compareRange(range: RowRange): Promise<boolean> {
+  /** A range for which the replica was lagging must be compared again. */
+  async function compareRange(range: RowRange): Promise<"compared" | "changing" | "lagging"> {
     const difference = await differenceIn(range);
-    if (typeof difference !== "bigint" || difference === 0n) return difference !== "lagging";
-    if (!(await isConfirmed(range, difference))) return true;
+    if (typeof difference !== "bigint") return difference;
+    if (difference === 0n) return "compared";
+    if (!(await isConfirmed(range, difference))) return "changing";
     // An ordinary column may have diverged since it was compared. The next pass reports that.
     const ordinary = { ...range, table: withoutGeneratedColumns(range.table) };
-    if (!hasGeneratedColumns(range.table) || (await differenceIn(ordinary)) === 0n)
-      differences.set(nameOf(range.table), range);
-    return true;
+    if (hasGeneratedColumns(range.table) && (await differenceIn(ordinary)) !== 0n) return "changing";
+    differences.set(nameOf(range.table), range);
+    return "compared";
   }
 
   /** A divergence replaces a difference in generated columns, but not the reverse. */
@@ -163,10 +169,11 @@ async function compareRows(
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
     await compareColumns(withoutGeneratedColumns(table));
-    if (hasGeneratedColumns(table)) await compareColumns(table);
+    if (hasGeneratedColumns(table)) uncompared.recordTable(nameOf(table), await compareColumns(table));
   }
 
-  async function compareColumns(table: ComparedTable): Promise<void> {
+  async function compareColumns(table: ComparedTable): Promise<TableResult> {
+    let result: TableResult = "complete";
     const isDivisible = table.key.length > 0;
     let after: RowRange["after"] = null;
     let rows = isDivisible ? RANGE_ROWS : KEYLESS_ROWS_MAX + 1;
@@ -174,28 +181,34 @@ async function compareRows(
       try {
         await recheck();
         const [last] = await timedReplicaQuery(boundQuery(table, after, rows));
-        if (last !== undefined && !isDivisible) return;
+        if (last !== undefined && !isDivisible) return "unsupported";
         const upTo = last === undefined ? null : (JSON.parse(String(last["bound"])) as string[]);
-        const isCompared = await compareRange({ table, after, upTo });
+        const outcome = await compareRange({ table, after, upTo });
+        const isCompared = outcome !== "lagging";
+        if (outcome === "changing") result = "partial";
         await pause(isCompared ? 0 : RETRY_MS);
-        if (isCompared && upTo === null) return;
+        if (isCompared && upTo === null) return result;
         if (isCompared) after = upTo;
       } catch (cause) {
         const errorNumber = errorNumberOf(cause);
         await pause(errorNumber === null ? RETRY_MS : 0);
         if (errorNumber === STATEMENT_TIMED_OUT && isDivisible && rows > 1) rows = Math.ceil(rows / 10);
-        else if (errorNumber !== null) return; // for example, the table is locked or has just been altered
+        else if (errorNumber !== null) return "partial"; // for example, the table is locked or has just been altered
       }
     }
+    return "complete"; // A table that is reported needs no second problem.
   }
 
   while (!signal.aborted) {
     try {
-      const tables = await timedReplicaQuery(
-        `SET STATEMENT max_statement_time = 0 FOR ${COMPARED_TABLES_SQL}`,
-        LIST_MAX_MS,
-      );
-      for (const { db, name } of tables) await compareTable({ db: String(db), name: String(name) });
+      const list = (text: string) =>
+        timedReplicaQuery(`SET STATEMENT max_statement_time = 0 FOR ${text}`, LIST_MAX_MS);
+      const tables = (await list(COMPARED_TABLES_SQL)).map(({ db, name }) => ({
+        db: String(db),
+        name: String(name),
+      }));
+      uncompared.beginPass(await listStoredTables(list), new Set(tables.map(nameOf)));
+      for (const table of tables) await compareTable(table);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;
         !signal.aborted && clock.nowMs() < deadlineMs;
@@ -212,6 +225,7 @@ async function compareRows(
 
 export function startRowComparison(member: MemberSpec, clock: Clock): RowComparison {
   const differences: Differences = new Map();
+  const uncompared = uncomparedTables();
   let current: { readonly leader: string | null; readonly stop: AbortController } | null = null;
   let running = Promise.resolve();
   let failure: string | null = null;
@@ -225,7 +239,8 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       .then(async () => {
         failure = null;
         if (leader === member.name) differences.clear();
-        else if (source !== undefined) await compareRows(member, source, differences, clock, stop.signal);
+        else if (source !== undefined)
+          await compareRows(member, source, differences, uncompared, clock, stop.signal);
       })
       .catch((cause: Error) => void (failure = cause.message));
   }
@@ -251,6 +266,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
+        ...(leader === member.name ? [] : uncompared.problems(member.name)),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];
     },

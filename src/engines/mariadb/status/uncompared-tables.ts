@@ -1,0 +1,58 @@
+// Remembers the tables that the row comparison (row-comparison.ts) could not compare, although a replica may compute their stored
+// generated columns with another result. Other tables differ only after an operator's write, but these can differ after any client's. Pure.
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { hasWriteRisk, type StoredTable } from "../backup/base/stored-tables.ts";
+import { listSomeNames } from "./unclonable-tables.ts";
+
+/** "partial" means that a range changed or a query failed, which the next pass may get past. */
+export type TableResult = "complete" | "partial" | "unsupported";
+
+const PARTIAL_PASSES_MAX = 5;
+const LAGGING_ATTEMPTS_MAX = 30;
+
+export interface UncomparedTables {
+  /** `stored` has the replica's tables with stored generated columns, and `compared` the DATABASE.TABLE names that the pass will read. */
+  beginPass(stored: readonly StoredTable[], compared: ReadonlySet<string>): void;
+  recordTable(name: string, result: TableResult): void;
+  /** No table can be compared while the replica lags, or runs another release series than the primary. */
+  recordAttempt(hasCaughtUp: boolean): void;
+  problems(site: string): SiteProblem[];
+}
+
+export function uncomparedTables(): UncomparedTables {
+  /** For each table at risk, the number of consecutive passes that did not compare all of it. */
+  let passes = new Map<string, number>();
+  let recomputed = new Set<string>();
+  let laggingAttempts = 0;
+  return {
+    beginPass(stored, compared) {
+      const nameOf = ({ database, table }: StoredTable) => `${database}.${table}`;
+      recomputed = new Set(stored.filter(hasWriteRisk).map(nameOf));
+      // Every version computes the columns again when it rebuilds a table.
+      const names = stored.filter((each) => each.usesSetting || hasWriteRisk(each)).map(nameOf);
+      passes = new Map(names.map((name) => [name, compared.has(name) ? (passes.get(name) ?? 0) : Infinity]));
+    },
+    recordTable(name, result) {
+      const earlier = passes.get(name);
+      if (earlier === undefined) return;
+      if (result === "unsupported") passes.set(name, Infinity);
+      else passes.set(name, result === "partial" && recomputed.has(name) ? earlier + 1 : 0);
+    },
+    recordAttempt(hasCaughtUp) {
+      laggingAttempts = hasCaughtUp ? 0 : laggingAttempts + 1;
+    },
+    problems(site) {
+      const isLagging = laggingAttempts >= LAGGING_ATTEMPTS_MAX;
+      const names = [...passes]
+        .filter(([name, count]) => count >= PARTIAL_PASSES_MAX || (isLagging && recomputed.has(name)))
+        .map(([name]) => name);
+      if (names.length === 0) return [];
+      const problem = warningProblem(
+        "GENERATED_VALUES_DIFFER",
+        `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
+        "on the primary, make those columns virtual or ordinary ones, or remove that obstacle (docs/how-to/failover.md#generated-values-that-differ-on-a-mariadb-replica)",
+      );
+      return [{ ...problem, unverified: true }];
+    },
+  };
+}
