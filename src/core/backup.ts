@@ -183,7 +183,7 @@ export interface BackupRecord {
   readonly lastGeneratedWrite?: number;
   /** MariaDB: the quoted name of that event's table. In a dump: that of a table whose stored generated values a load will change. */
   readonly generatedTable?: string;
-  /** MariaDB archive batch: checksums of the names of the tables that may have stored generated columns at its end. Absent if they are unknown. */
+  /** MariaDB archive batch: checksums of the names of the tables that may have stored generated columns at its end. Absent in records that earlier releases wrote. */
   readonly storedTables?: string;
   /** MariaDB archive batch: checksums of the names of the tables whose DDL was judged by their definition after its end. Absent if there are none. */
   readonly examinedTables?: string;
@@ -196,6 +196,9 @@ export interface BackupRecord {
   /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */
   readonly failed?: string | null;
 }
+
+/** `BackupRecord.storedTables` if no archiver has been able to list them. */
+export const UNLISTED_TABLES = "unlisted";
 
 /** Parses a repository location in restic's notation. Returns null if it is not recognised. */
 export function parseRepositoryLocation(

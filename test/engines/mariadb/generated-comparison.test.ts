@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { recordChangedColumns } from "../../../src/engines/mariadb/data/changed-columns.ts";
 import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
+import { invalidDateQuery } from "../../../src/engines/mariadb/status/row-ranges.ts";
 import { type TestCluster, type TestMember, waitUntilResponding } from "../cluster.ts";
 import { sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
 
@@ -80,6 +81,24 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
   test("it clears once the values agree", async () => {
     await sql(primary, rebuild("keyed"), rebuild("keyless"));
     await reported();
+  });
+
+  test("a changing range counts as uncompared only if it has an invalid date", async () => {
+    const table = { db: "app", name: "equal_dates", columns: [], key: [] };
+    await sql(primary, "CREATE TABLE app.equal_dates (d DATE, t DATETIME NOT NULL DEFAULT '2028-02-29')");
+    const found: string[] = [];
+    for (const column of ["d", "t"])
+      for (const date of ["2028-02-29", "0000-00-00", "2026-00-01", "2026-02-31"]) {
+        await sql(
+          primary,
+          "SET sql_mode = 'ALLOW_INVALID_DATES'",
+          `INSERT INTO app.equal_dates (${column}) VALUES ('${date}')`,
+        );
+        const text = invalidDateQuery({ table, after: null, upTo: null }, ["d", "t"]);
+        if ((await sql(primary, "SET sql_mode = 'STRICT_ALL_TABLES'", text)).length > 0) found.push(date);
+        await sql(primary, "DELETE FROM app.equal_dates");
+      }
+    assert.equal(found.join(), "0000-00-00,2026-00-01,2026-02-31,0000-00-00,2026-00-01,2026-02-31");
   });
 
   test("tables that cannot be compared are reported if a stored column uses a setting", async () => {

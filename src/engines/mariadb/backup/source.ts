@@ -68,7 +68,7 @@ export interface MariadbBackupSource extends BinlogAccess, BinlogClock, BoundedQ
 
 /** Overrides the server's defaults. For example, sql_mode = ORACLE changes the grammar. */
 const SESSION =
-  "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1 /*M!100101 , max_statement_time = 0 */";
+  "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, sql_quote_show_create = 1 /*M!100101 , max_statement_time = 0 */";
 const FACTS = `SELECT VERSION() AS version, CURRENT_USER() AS user, @@global.log_bin AS log, @@global.binlog_format AS format,
   @@global.server_id AS server, @@global.log_slave_updates AS others,
   IF(@@global.log_slave_updates, '', @@global.gtid_slave_pos) AS unwritten,

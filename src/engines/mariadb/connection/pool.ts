@@ -39,7 +39,7 @@ export interface MariadbPool extends AsyncDisposable {
 
 /** Set explicitly, so that neither a global setting nor init_connect can weaken them. */
 const SESSION =
-  "autocommit=1, sql_mode='STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', sql_safe_updates=0, sql_big_selects=1, sql_select_limit=9223372036854775807, max_statement_time=0, lock_wait_timeout=60, innodb_lock_wait_timeout=60, wait_timeout=86400, group_concat_max_len=67108864, tx_isolation='READ-COMMITTED'";
+  "autocommit=1, sql_mode='STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', sql_safe_updates=0, sql_big_selects=1, sql_quote_show_create=1, sql_select_limit=9223372036854775807, max_statement_time=0, lock_wait_timeout=60, innodb_lock_wait_timeout=60, wait_timeout=86400, group_concat_max_len=67108864, tx_isolation='READ-COMMITTED'";
 
 export function startMariadbPool(options: MariadbPoolOptions): MariadbPool {
   const pool = startConnectionPool<Connection>({

@@ -28,6 +28,7 @@ import {
   comparedTableOf,
   type ComparedTable,
   hasGeneratedColumns,
+  invalidDateQuery,
   type RowRange,
   type TableName,
   withoutGeneratedColumns,
@@ -62,6 +63,9 @@ const STATEMENT_TIMED_OUT = 1969;
 type Differences = Map<string, RowRange>;
 
 const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
+
+const boundOf = (row: MariadbRow | undefined): RowRange["upTo"] =>
+  row === undefined ? null : (JSON.parse(String(row["bound"])) as string[]);
 
 const isGeneratedOnly = ({ table }: RowRange): boolean => hasGeneratedColumns(table);
 
@@ -172,6 +176,18 @@ async function compareRows(
     if (hasGeneratedColumns(table)) uncompared.recordTable(nameOf(table), await compareColumns(table));
   }
 
+  /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
+  async function endOfLastRange(table: ComparedTable, after: RowRange["after"]): Promise<RowRange["upTo"]> {
+    if (!hasGeneratedColumns(table) || table.key.length === 0) return null;
+    return boundOf((await timedReplicaQuery(boundQuery(table, after, 1, "DESC")))[0]);
+  }
+
+  /** A column that uses no setting has the same values everywhere, as long as its dates are valid. */
+  async function mayDifferIn(range: RowRange): Promise<boolean> {
+    const dates = uncompared.decisiveDates(nameOf(range.table));
+    return dates.length === 0 || (await timedReplicaQuery(invalidDateQuery(range, dates))).length > 0;
+  }
+
   async function compareColumns(table: ComparedTable): Promise<TableResult> {
     let result: TableResult = "complete";
     const isDivisible = table.key.length > 0;
@@ -182,15 +198,17 @@ async function compareRows(
         await recheck();
         const [last] = await timedReplicaQuery(boundQuery(table, after, rows));
         if (last !== undefined && !isDivisible) return "unsupported";
-        const upTo = last === undefined ? null : (JSON.parse(String(last["bound"])) as string[]);
-        const outcome = await compareRange({ table, after, upTo });
+        const upTo = boundOf(last);
+        const range = { table, after, upTo: upTo ?? (await endOfLastRange(table, after)) };
+        const outcome = await compareRange(range);
         const isCompared = outcome !== "lagging";
-        if (outcome === "changing") result = "partial";
+        if (outcome === "changing" && (await mayDifferIn(range))) result = "partial";
         await pause(isCompared ? 0 : RETRY_MS);
         if (isCompared && upTo === null) return result;
         if (isCompared) after = upTo;
       } catch (cause) {
         const errorNumber = errorNumberOf(cause);
+        if (errorNumber === null) uncompared.recordAttempt(false);
         await pause(errorNumber === null ? RETRY_MS : 0);
         if (errorNumber === STATEMENT_TIMED_OUT && isDivisible && rows > 1) rows = Math.ceil(rows / 10);
         else if (errorNumber !== null) return "partial"; // for example, the table is locked or has just been altered
@@ -207,7 +225,11 @@ async function compareRows(
         db: String(db),
         name: String(name),
       }));
-      uncompared.beginPass(await listStoredTables(list), new Set(tables.map(nameOf)));
+      const stored = await listStoredTables(list).catch((cause: unknown) => {
+        errorNumberOf(cause); // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
+        return null;
+      });
+      uncompared.beginPass(stored, new Set(tables.map(nameOf)));
       for (const table of tables) await compareTable(table);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;

@@ -98,11 +98,27 @@ function literalExpression({ name, type }: Column): string {
 }
 
 /** Returns one row if at least `count` rows follow `after`. Its column "bound" is the last one's key, as a JSON array. */
-export function boundQuery(table: ComparedTable, after: RowRange["after"], count: number): string {
+export function boundQuery(
+  table: ComparedTable,
+  after: RowRange["after"],
+  count: number,
+  direction: "ASC" | "DESC" = "ASC",
+): string {
   const { key } = table;
-  const order = key.length === 0 ? "" : `ORDER BY ${key.map(({ name }) => name).join(", ")}`;
+  const order =
+    key.length === 0 ? "" : `ORDER BY ${key.map(({ name }) => `${name} ${direction}`).join(", ")}`;
   return `SELECT SQL_NO_CACHE JSON_ARRAY(${key.map(literalExpression).join(", ")}) AS bound
 ${rowsOf({ table, after, upTo: null })} ${order} LIMIT 1 OFFSET ${count - 1}`;
+}
+
+/** Returns a row if one of the columns holds a date that the calendar lacks, such as 2026-02-31 or 0000-00-00. */
+export function invalidDateQuery(range: RowRange, columns: readonly string[]): string {
+  const conditions = columns
+    .map(quoteMariadbIdentifier)
+    .map(
+      (name) => `NOT (${name} <=> NULL) AND (DAY(${name}) BETWEEN 1 AND DAY(LAST_DAY(${name}))) IS NOT TRUE`,
+    );
+  return `SELECT SQL_NO_CACHE 1 ${rowsOf(range)} AND (${conditions.join(" OR ")}) LIMIT 1`;
 }
 
 /**

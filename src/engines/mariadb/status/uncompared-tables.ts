@@ -11,26 +11,43 @@ const PARTIAL_PASSES_MAX = 5;
 const LAGGING_ATTEMPTS_MAX = 30;
 
 export interface UncomparedTables {
-  /** `stored` has the replica's tables with stored generated columns, and `compared` the DATABASE.TABLE names that the pass will read. */
-  beginPass(stored: readonly StoredTable[], compared: ReadonlySet<string>): void;
+  /** `stored` has the replica's tables with stored generated columns, or is null if they could not be listed. `compared` has the DATABASE.TABLE names that the pass will read. */
+  beginPass(stored: readonly StoredTable[] | null, compared: ReadonlySet<string>): void;
+  /** Returns the dates of which one must be invalid for the table's values to differ. It has none if they can differ in any row, or in none. */
+  decisiveDates(name: string): readonly string[];
   recordTable(name: string, result: TableResult): void;
-  /** No table can be compared while the replica lags, or runs another release series than the primary. */
+  /** No table can be compared while the replica lags, cannot reach the primary, or runs another release series than the primary. */
   recordAttempt(hasCaughtUp: boolean): void;
   problems(site: string): SiteProblem[];
 }
 
+const unlistedProblem = (site: string): SiteProblem => ({
+  ...warningProblem(
+    "CHECK_FAILED",
+    `${site} cannot list its stored generated columns`,
+    "check that a query of information_schema.COLUMNS there ends within a minute",
+  ),
+  unverified: true,
+});
+
 export function uncomparedTables(): UncomparedTables {
   /** For each table at risk, the number of consecutive passes that did not compare all of it. */
   let passes = new Map<string, number>();
-  let recomputed = new Set<string>();
-  let laggingAttempts = 0;
+  let recomputed = new Map<string, StoredTable>();
+  let [laggingAttempts, unlistedPasses] = [0, 0];
   return {
     beginPass(stored, compared) {
+      unlistedPasses = stored === null ? unlistedPasses + 1 : 0;
+      if (stored === null) return;
       const nameOf = ({ database, table }: StoredTable) => `${database}.${table}`;
-      recomputed = new Set(stored.filter(hasWriteRisk).map(nameOf));
+      recomputed = new Map(stored.filter(hasWriteRisk).map((each) => [nameOf(each), each]));
       // Every version computes the columns again when it rebuilds a table.
       const names = stored.filter((each) => each.usesSetting || hasWriteRisk(each)).map(nameOf);
       passes = new Map(names.map((name) => [name, compared.has(name) ? (passes.get(name) ?? 0) : Infinity]));
+    },
+    decisiveDates(name) {
+      const table = recomputed.get(name);
+      return table?.usesSetting === false ? table.dateColumns.map((column) => column.name) : [];
     },
     recordTable(name, result) {
       const earlier = passes.get(name);
@@ -42,14 +59,18 @@ export function uncomparedTables(): UncomparedTables {
       laggingAttempts = hasCaughtUp ? 0 : laggingAttempts + 1;
     },
     problems(site) {
+      if (unlistedPasses >= PARTIAL_PASSES_MAX) return [unlistedProblem(site)];
       const isLagging = laggingAttempts >= LAGGING_ATTEMPTS_MAX;
       const names = [...passes]
-        .filter(([name, count]) => count >= PARTIAL_PASSES_MAX || (isLagging && recomputed.has(name)))
+        .filter(
+          ([name, count]) =>
+            count >= PARTIAL_PASSES_MAX || (isLagging && recomputed.get(name)?.usesSetting === true),
+        )
         .map(([name]) => name);
       if (names.length === 0) return [];
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
-        `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
+        `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags, cannot query the primary or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
         "on the primary, make those columns virtual or ordinary ones, or remove that obstacle (docs/how-to/failover.md#generated-values-that-differ-on-a-mariadb-replica)",
       );
       return [{ ...problem, unverified: true }];

@@ -1,5 +1,5 @@
 // Detects problems that show in a repository's records even though the stored data is intact. Pure.
-import type { BackupRecord } from "../../../core/backup.ts";
+import { type BackupRecord, UNLISTED_TABLES } from "../../../core/backup.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
 import { chooseEndOfCoverage, latestBackupReach } from "./catalogue.ts";
 import { branchResolver } from "../../../engines/backup/coverage.ts";
@@ -143,7 +143,8 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
 /** Reports a problem if a restore to the latest point would compute stored generated values again that depend on the writer's settings. */
 export function generatedWriteProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
   const marked = records.filter(({ generatedTable }) => generatedTable !== undefined);
-  const backup = marked.length === 0 ? undefined : latestBackupReach(records)?.backup;
+  const unlisted = records.filter(({ storedTables }) => storedTables === UNLISTED_TABLES);
+  const backup = marked.length + unlisted.length === 0 ? undefined : latestBackupReach(records)?.backup;
   if (backup === undefined) return [];
   if (backup.generatedTable !== undefined)
     return [
@@ -159,12 +160,28 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Catalo
     )
     .toSorted((a, b) => a.to - b.to)
     .at(-1);
-  if (last === undefined) return [];
+  if (last === undefined) return unlistedTableProblems(records, backup);
   return [
     {
       code: "GENERATED_VALUES_DIFFER",
       what: `since base backup ${backup.id}, the binlog has writes whose replay may give stored generated columns other values, most recently to ${last.generatedTable}; a restore checks each column`,
-      next: "if such a column uses a TIMESTAMP, a division or an invalid date, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
+      next: "if such a column uses a TIMESTAMP, a division, an invalid date or a date made from text or numbers, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
+    },
+  ];
+}
+
+/** The first batch with a list accounts for the writes of the earlier ones. */
+function unlistedTableProblems(records: readonly BackupRecord[], backup: BackupRecord): CatalogueProblem[] {
+  const last = records
+    .filter(({ kind, cluster, to }) => kind === "log" && cluster === backup.cluster && to > backup.to)
+    .toSorted((a, b) => a.to - b.to || timestampToMicros(a.since) - timestampToMicros(b.since))
+    .at(-1);
+  if (last?.storedTables !== UNLISTED_TABLES) return [];
+  return [
+    {
+      code: "GENERATED_VALUES_DIFFER",
+      what: "the archiver has not yet listed the source's stored generated columns, so it is unknown whether a replay may change any; a restore checks each column",
+      next: "wait for two more batches; if this stays, check that the backup account can read information_schema.COLUMNS within ten minutes",
     },
   ];
 }

@@ -149,12 +149,14 @@ test("a source that cannot be asked makes the status report the statement, and a
 
 test("a write to a stored column that uses a setting is reported until a base backup follows, also from a spool", async () => {
   await using server = await startServer();
+  await server.sql("SET GLOBAL sql_quote_show_create = 0");
   const table = "shop.`größe, netto`";
   const forecast = async () => generatedWriteProblems(await rig.records("written"))[0]?.what ?? null;
   // Every version computes the columns of a table with a UNIQUE key on a BLOB again.
   await server.sql(
     `CREATE TABLE ${table} (n int, x char(60) AS (n / 7) STORED, b blob UNIQUE)`,
     "CREATE TABLE shop.dated (d date, other date, y int AS (year(d)) STORED, b blob UNIQUE)",
+    "CREATE TABLE shop.shifts (t time, s int AS (time_to_sec(t)) STORED, b blob UNIQUE)",
   );
   const { task } = await leaveSpool(server, "written", () =>
     server.sql(`INSERT INTO ${table} (n) VALUES (1)`),
@@ -172,14 +174,35 @@ test("a write to a stored column that uses a setting is reported until a base ba
   await rig.take(server, "written");
   const dated = (d: string) => `INSERT INTO shop.dated (d, other) VALUES ('${d}', '0000-00-00')`;
   assert.equal(await afterBatch(order(3), dated("2028-02-29"), `DELETE FROM ${table}`), null);
+  const shift = "INSERT INTO shop.shifts (t) VALUES ('8:00')";
+  assert.equal(await afterBatch(shift, "CREATE INDEX i ON shop.shifts (s)", shift), null);
   assert.match((await afterBatch(dated("0000-00-00"))) ?? "", /`dated`/);
   assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (2)`)) ?? "", /größe/);
   assert.ok(!isReported(await rig.records("written")), "a base backup cannot help, so none is scheduled");
+
+  // The remedy works although the batch of the ALTER TABLE has a write after the base backup.
+  await server.sql(`ALTER TABLE ${table} MODIFY x char(60)`);
+  await rig.take(server, "written");
+  assert.equal(await afterBatch(`INSERT INTO ${table} (n) VALUES (3)`), null);
+  assert.ok(!isReported(await rig.records("written")));
+
+  // Records from before the first list are unknown only while they are the latest.
+  const records = await rig.records("written");
+  const end = Math.max(...records.map(({ to }) => to));
+  const problemsIfUnlisted = (matches: (to: number) => boolean) =>
+    generatedWriteProblems(
+      records.map((each) => (matches(each.to) ? { ...each, storedTables: "unlisted" } : each)),
+    );
+  assert.match(problemsIfUnlisted((to) => to === end)[0]?.what ?? "", /not yet listed/);
+  assert.deepEqual(
+    problemsIfUnlisted((to) => to < end),
+    [],
+  );
 });
 
 test("a source that never answers delays a batch for a limited time", { timeout: 20_000 }, async () => {
   const tables = new Map([
-    ["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0, mayHaveHadStoredColumn: false }],
+    ["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0, hadStoredColumn: false }],
   ]);
   const frozen = { displayName: "frozen", connect: () => Promise.withResolvers<never>().promise };
   assert.equal(await lastAffectedStatement(tables, frozen, signal), 7);

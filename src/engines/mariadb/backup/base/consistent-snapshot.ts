@@ -74,7 +74,7 @@ export interface DumpSnapshot extends Disposable {
 
 export const DUMP_SESSION = `SET NAMES utf8mb4, SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
   net_write_timeout = 3600, wait_timeout = 86400, idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0,
-  sql_big_selects = 1, system_versioning_asof = DEFAULT`;
+  sql_big_selects = 1, sql_quote_show_create = 1, system_versioning_asof = DEFAULT`;
 const ACCOUNT_TABLES =
   "global_priv db tables_priv columns_priv procs_priv proxies_priv roles_mapping servers func plugin".split(
     " ",

@@ -1,5 +1,6 @@
 // Finds out, while a dump is taken, whether loading it will give a stored generated column other values than the source has.
 // A status can then report that before any restore has compared the checksums (column-checksums.ts).
+import { sqlTokens } from "../../sql-tokens.ts";
 import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { refusalNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
@@ -46,13 +47,14 @@ export async function isChangedByLoad(
     WHERE TABLE_SCHEMA = ${textLiteral(database)} AND TABLE_NAME = ${textLiteral(table)} AND IS_GENERATED = 'ALWAYS'`,
   );
   const { type, expression } = generated.find(({ name }) => name === column) ?? {};
-  // A virtual column keeps these settings of the session that opened its table, so a query cannot choose them.
   const virtual = generated.filter(({ extra }) => String(extra).includes("VIRTUAL"));
-  if (
-    virtual.some(({ name }) => String(expression).includes(quoteMariadbIdentifier(String(name)))) &&
-    virtual.some((each) => readsSettingDirectly(String(each["expression"])))
-  )
-    return true;
+  // A virtual column keeps these settings of the session that opened its table, so a query cannot choose them.
+  const usesFixedSetting = (text: string): boolean =>
+    virtual
+      .filter(({ name }) => sqlTokens(text).includes(quoteMariadbIdentifier(String(name))))
+      .map((each) => String(each["expression"]))
+      .some((used) => readsSettingDirectly(used) || usesFixedSetting(used));
+  if (usesFixedSetting(String(expression))) return true;
   const isUnchanged = holdsResult(quoteMariadbIdentifier(column), String(expression), String(type));
   try {
     const differing =

@@ -21,6 +21,8 @@ const SETTING_FUNCTIONS = new Set([
 ]);
 /** Matches the keywords and the names of functions that take a date or a time. */
 const TEMPORAL_WORD = /^\w*(?:DATE|TIME|DAY|WEEK|MONTH|QUARTER|YEAR|HOUR|MINUTE|SECOND|INTERVAL|CONVERT_TZ)/;
+/** These compute with a TIME without converting it to a date. */
+const DURATION_FUNCTION = /^(?:TIMEDIFF|TIME_TO_SEC|HOUR|MINUTE|SECOND)$/;
 /** A string's conversion to a date depends on sql_mode, and that of a TIME on the current date. */
 const CONVERTED_TYPE = /char$|binary$|text$|blob$|^(?:enum|set|time)$/;
 const STRING_FUNCTION =
@@ -65,7 +67,11 @@ export const readsSettingDirectly = (expression: string): boolean =>
 function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Source>): SettingDependence {
   const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
   const isDate = column.type.startsWith("date");
-  const isTemporal = isDate || tokens.some((token) => TEMPORAL_WORD.test(token));
+  const temporalWords = tokens.filter((token) => TEMPORAL_WORD.test(token));
+  const hasOnlyTimes = tokens.every((token) => (columns.get(token)?.type ?? "time") === "time");
+  const isDuration = (word: string) =>
+    word === "SEC_TO_TIME" || (hasOnlyTimes && DURATION_FUNCTION.test(word));
+  const isTemporal = isDate || !temporalWords.every(isDuration);
   const calls: string[] = [];
   const sources = tokens.flatMap((token, index) => {
     if (token === "(") calls.push(tokens[index - 1] ?? "");

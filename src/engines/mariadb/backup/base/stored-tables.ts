@@ -8,8 +8,8 @@ export interface StoredTable extends NamedTable {
   /** Whether this server computes the columns again when it applies a row event. */
   readonly isRecomputed: boolean;
   readonly usesSetting: boolean;
-  /** The indexes, in a row event, of the dates from which a stored column is computed. */
-  readonly dateColumns: readonly number[];
+  /** The dates from which a stored column is computed. `index` is the column's place in a row event. */
+  readonly dateColumns: readonly { readonly name: string; readonly index: number }[];
 }
 
 /** Whether applying a row event may give one of the table's stored generated columns another value. */
@@ -35,7 +35,9 @@ export async function listStoredTables(query: MariadbRowQuery): Promise<StoredTa
       table,
       isRecomputed: !KEEPS_LOGGED_VALUES.test(String(version)) || Number(isHashed) === 1,
       usesSetting: dependences.some((each) => each.usesSetting),
-      dateColumns: columns.flatMap(({ name }, index) => (dateSources.has(String(name)) ? [index] : [])),
+      dateColumns: columns.flatMap(({ name }, index) =>
+        dateSources.has(String(name)) ? { name: String(name), index } : [],
+      ),
     });
   }
   return tables;

@@ -45,7 +45,8 @@ export async function openActiveBinlogSpool(
   // The zone changes with a restart of the server, which ends this archiver.
   const systemTimeZone = await readSystemTimeZone(source.query);
   const serverStartSecond = await readServerStartSecond(source.query);
-  const listedTables = storedTableList(source, signal);
+  using opening = new DisposableStack();
+  const listedTables = opening.use(storedTableList(source, signal));
   await listedTables.refresh();
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   const { cluster } = origin;
@@ -121,7 +122,8 @@ export async function openActiveBinlogSpool(
       // A batch whose upload failed may have reached further.
       shippedPosition = batchStart;
       // This batch may end before the tables were listed.
-      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd, storedTableList(source, signal));
+      using unlistedTables = storedTableList(source, signal);
+      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd, unlistedTables);
     } catch (cause) {
       // The spool waits for the repository, unless it may be the cause: restic's cache can be on the same file system.
       if (!signal.aborted && (await isFileSystemFilledBy(spoolDirectory))) await discardIfCopied(records);
@@ -133,6 +135,7 @@ export async function openActiveBinlogSpool(
   }
 
   async function close(): Promise<void> {
+    listedTables[Symbol.dispose]();
     if (isSpoolRemoved) return;
     hasServerChanged ||= !(await source.isSameServer().catch((cause: unknown) => {
       if (cause instanceof OutlastError) return true; // The server is gone, which is when the spool matters.
@@ -151,5 +154,6 @@ export async function openActiveBinlogSpool(
   }
 
   await describe();
+  opening.move();
   return { directory: spoolDirectory, storeBatch, release: releaseFullSpool, [Symbol.asyncDispose]: close };
 }

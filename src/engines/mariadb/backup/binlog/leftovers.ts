@@ -96,6 +96,7 @@ async function archiveSpool(
     Math.max(atMs, receivedMs),
   );
   const at = new Date(atMs).toISOString();
+  using storedTables = storedTableList(source, task.signal);
   await storeBinlogBatch(
     task,
     { ...spool, from: encodeBinlogPosition({ file: first.file, offset: 0 }) },
@@ -105,7 +106,7 @@ async function archiveSpool(
       at,
       since: new Date(sinceMs).toISOString(),
     },
-    { source, storedTables: storedTableList(source, task.signal), previous: null },
+    { source, storedTables, previous: null },
   );
   task.progress(`archived the binlog left in ${task.directory}, up to ${at}`);
   return problem;

@@ -35,11 +35,15 @@ export function rebuiltTables(tokens: readonly string[], database: string): Name
   return tables;
 }
 
-/** Returns each table that follows the keyword TABLE, as in CREATE TABLE or CONVERT PARTITION … TO TABLE. The parameters are those of `rebuiltTables`. */
-export function tablesAfterKeyword(tokens: readonly string[], database: string): NamedTable[] {
+/** Returns each table that follows an upper-case keyword such as TABLE or LIKE. The other parameters are those of `rebuiltTables`. */
+export function tablesAfterKeyword(
+  keyword: string,
+  tokens: readonly string[],
+  database: string,
+): NamedTable[] {
   const upper = tokens.map((token) => token.toUpperCase());
-  return upper.flatMap((keyword, keywordIndex) => {
-    if (keyword !== "TABLE") return [];
+  return upper.flatMap((token, keywordIndex) => {
+    if (token !== keyword) return [];
     let index = keywordIndex + 1;
     for (const word of ["IF", "NOT", "EXISTS", "."]) if (upper[index] === word) index += 1;
     return tableAt(tokens, index, database);

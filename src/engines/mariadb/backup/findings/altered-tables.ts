@@ -20,7 +20,7 @@ interface AlteredTable {
   /** The positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
   readonly lastRebuild: number;
   readonly lastAutoIncrement: number;
-  readonly mayHaveHadStoredColumn: boolean;
+  readonly hadStoredColumn: boolean;
 }
 
 /** By quoted name. */
@@ -34,7 +34,7 @@ export const hasDefinedRowOrder = (definition: string): boolean =>
 export function trackAlteredTables(
   tables: AlteredTables,
   { database, text, position }: BinlogStatement & { readonly position: number },
-  mayBeStored: (table: NamedTable) => boolean,
+  isStored: (table: NamedTable) => boolean,
 ): void {
   if (!isTableDdl(text)) return;
   const readings = readingsOf(text);
@@ -44,7 +44,7 @@ export function trackAlteredTables(
     tables.set(quoteNamedTable(table), {
       lastRebuild: position,
       lastAutoIncrement: givesAutoIncrement ? position : (earlier?.lastAutoIncrement ?? 0),
-      mayHaveHadStoredColumn: earlier?.mayHaveHadStoredColumn === true || mayBeStored(table),
+      hadStoredColumn: earlier?.hadStoredColumn === true || isStored(table),
     });
   }
   for (const { from, to } of renamedTables(readings[0] ?? [], database)) {
@@ -78,7 +78,7 @@ async function examineTables(
     const definition = await readDefinition(name, query);
     if (!hasDefinedRowOrder(definition)) report(positions.lastAutoIncrement);
     const tokens = sqlTokens(definition);
-    if (positions.mayHaveHadStoredColumn && !tokens.includes("STORED")) report(positions.lastRebuild);
+    if (positions.hadStoredColumn && !tokens.includes("STORED")) report(positions.lastRebuild);
     // The list opens every table of the server, so it is read only if the definition leaves a doubt.
     if (tokens.includes("STORED") && tokens.includes("/")) {
       divisions ??= await listStoredDivisions(query);

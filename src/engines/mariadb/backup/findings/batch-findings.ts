@@ -6,7 +6,7 @@ import { hasWriteRisk } from "../base/stored-tables.ts";
 import { type AlteredTables, lastAffectedStatement, trackAlteredTables } from "./altered-tables.ts";
 import { type BinlogRange, eventsInRange } from "../binlog/events.ts";
 import type { ExaminedSource, StoredTableList } from "./examine-source.ts";
-import { findLastGeneratedWrite, writeRiskOf } from "./generated-writes.ts";
+import { findLastGeneratedWrite, writeRisksOf } from "./generated-writes.ts";
 import { archivedBinlogName, decodeBinlogPosition } from "../binlog/position.ts";
 import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { unobservedBinlogFiles } from "../binlog/server-runs.ts";
@@ -36,18 +36,17 @@ async function examineWrites(
   watch: TableWatch,
   storedTables: StoredTableList,
   signal: AbortSignal,
-): Promise<Omit<Findings, "lastStatement" | "lastTimeZoneStatement">> {
+): Promise<GeneratedWrite> {
   const before = storedTables.last();
-  const isCurrent = before !== null && !watch.hasRedefinitions();
-  const after = isCurrent ? before : await storedTables.refresh();
-  const names = watch.passOn(after ?? []);
-  if (isCurrent ? !before.some(hasWriteRisk) : !watch.hasStoredTables()) return names;
+  const after = await storedTables.refresh(watch.hasRedefinitions());
+  const isUnchanged = before !== null && !watch.hasRedefinitions();
+  if (isUnchanged ? ![...before, ...(after ?? [])].some(hasWriteRisk) : !watch.hasStoredTables()) return {};
   const write = await findLastGeneratedWrite(
     eventsInRange((file) => join(directory, archivedBinlogName(file)), range, signal),
-    (table) => writeRiskOf(table, watch, before, after),
+    (table) => writeRisksOf(table, watch, before, after),
   );
-  if (write === null) return names;
-  return { ...names, lastGeneratedWrite: write.position, generatedTable: quoteNamedTable(write.table) };
+  if (write === null) return {};
+  return { lastGeneratedWrite: write.position, generatedTable: quoteNamedTable(write.table) };
 }
 
 /** A record keeps the write of the batch that it supersedes, if that lies in its own range. */
@@ -90,13 +89,15 @@ export async function examineBatch(
         lastStatement = Math.max(lastStatement, position);
     }
     if (position < unexamined.from) continue;
-    trackAlteredTables(tables, statement, watch.mayBeStored);
+    trackAlteredTables(tables, statement, watch.isStored);
     if (watch.track(statement)) lastStatement = Math.max(lastStatement, position);
   }
+  if (examined !== undefined && watch.hasUnexpectedTable()) lastStatement = Math.max(lastStatement, to - 1);
   lastStatement = Math.max(lastStatement, await lastAffectedStatement(tables, source, signal));
   return {
     ...(lastStatement > from ? { lastStatement } : {}),
     ...(lastTimeZoneStatement > from ? { lastTimeZoneStatement } : {}),
+    ...watch.passOn(),
     ...keptWrite(examined ?? {}, from),
     ...(await examineWrites(directory, unexamined, watch, storedTables, signal)),
   };

@@ -20,25 +20,46 @@ export type WriteRisk = boolean | Pick<ReadonlySet<number>, "has">;
 
 const EVERY_COLUMN = { has: () => true };
 
+/** DDL at `position` divides the writes of a batch. It is 0 if there is none. */
+export interface WriteRisks {
+  readonly position: number;
+  readonly earlier: WriteRisk;
+  readonly later: WriteRisk;
+}
+
+/** `hasExactColumns` means that the rows have the columns of the candidates in the same order. */
+function riskOf(candidates: readonly StoredTable[], hasExactColumns: boolean): WriteRisk {
+  const atRisk = candidates.filter(hasWriteRisk);
+  if (atRisk.length === 0) return false;
+  if (atRisk.some(({ usesSetting }) => usesSetting)) return true;
+  return hasExactColumns
+    ? new Set(atRisk.flatMap(({ dateColumns }) => dateColumns.map(({ index }) => index)))
+    : EVERY_COLUMN;
+}
+
 /** `before` and `after` are the source's lists from before and after the end of the batch, or null if unknown. Pure. */
-export function writeRiskOf(
+export function writeRisksOf(
   written: NamedTable,
   watch: TableWatch,
   before: readonly StoredTable[] | null,
   after: readonly StoredTable[] | null,
-): WriteRisk {
+): WriteRisks {
+  const always = (risk: WriteRisk) => ({ position: 0, earlier: risk, later: risk });
+  const ownIn = (tables: readonly StoredTable[]) =>
+    tables.filter(({ database, table }) => database === written.database && table === written.table);
   const listed = [...(before ?? []), ...(after ?? [])];
-  const own = listed.filter(
-    ({ database, table }) => database === written.database && table === written.table,
-  );
-  if (own.length === 0 && !watch.mayBeStored(written)) return false;
-  if (after === null || (own.length === 0 && watch.isDefined(written))) return true;
-  // Around DDL, the rows may belong to any listed table, and its columns may have moved.
-  const isUncertain = before === null || watch.isRedefined(written);
-  const candidates = (isUncertain ? listed : own).filter(hasWriteRisk);
-  if (candidates.length === 0) return false;
-  if (candidates.some(({ usesSetting }) => usesSetting)) return true;
-  return isUncertain ? EVERY_COLUMN : new Set(candidates.flatMap(({ dateColumns }) => dateColumns));
+  const [own, redefinition] = [ownIn(listed), watch.redefinitionOf(written)];
+  if (own.length === 0 && !watch.mayBeStored(written)) return always(false);
+  if (before !== null && redefinition === undefined && own.length > 0) return always(riskOf(own, true));
+  if (after === null) return always(watch.isStored(written));
+  // Without a list from before the end of the batch, DDL that follows the batch may have moved the table or its columns.
+  if (redefinition === undefined)
+    return always(riskOf(before === null || watch.isStored(written) ? listed : [], false));
+  // The rows of a table that no list has may now have another name.
+  const unlisted = redefinition.mayUseSetting || riskOf(listed, false);
+  const earlier = own.length === 0 ? unlisted : riskOf(redefinition.isMoved ? listed : own, false);
+  const later = own.length === 0 || before === null ? earlier : riskOf(ownIn(after), true);
+  return { position: redefinition.position, earlier, later };
 }
 
 function isRiskyWrite(event: BinlogEvent, table: TableMap, risk: WriteRisk): boolean {
@@ -58,11 +79,11 @@ function isRiskyWrite(event: BinlogEvent, table: TableMap, risk: WriteRisk): boo
 
 export async function findLastGeneratedWrite(
   events: AsyncIterable<readonly BinlogEvent[]>,
-  riskOf: (table: NamedTable) => WriteRisk,
+  risksOf: (table: NamedTable) => WriteRisks,
 ): Promise<{ readonly position: number; readonly table: NamedTable } | null> {
   const tables = new Map<
     number,
-    { readonly event: Buffer; readonly map: TableMap; readonly risk: WriteRisk }
+    { readonly event: Buffer; readonly map: TableMap; readonly risks: WriteRisks }
   >();
   let last = null;
   for await (const batch of events)
@@ -71,10 +92,12 @@ export async function findLastGeneratedWrite(
         // The copy keeps the map from holding on to the chunk of the file.
         const body = Buffer.from(event.body);
         const map = decodeTableMap({ ...event, body });
-        tables.set(tableIdOf(event), { event: body, map, risk: riskOf(map) });
+        tables.set(tableIdOf(event), { event: body, map, risks: risksOf(map) });
       }
       const table = writesRows(event) ? tables.get(tableIdOf(event)) : undefined;
-      if (table !== undefined && isRiskyWrite(event, table.map, table.risk))
+      if (table === undefined) continue;
+      const { position, earlier, later } = table.risks;
+      if (isRiskyWrite(event, table.map, event.position < position ? earlier : later))
         last = { position: event.position, table: table.map };
     }
   return last;

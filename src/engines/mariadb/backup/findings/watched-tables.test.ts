@@ -3,15 +3,17 @@ import { test } from "node:test";
 import { watchTables } from "./watched-tables.ts";
 
 const STORED = "CREATE TABLE t (n int, x int AS (n / 7) STORED)";
+const DIVIDING = { isRecomputed: true, usesSetting: true, dateColumns: [] };
 const NUMBERED = "ALTER TABLE t MODIFY id int AUTO_INCREMENT";
 
 /** The source's list is empty, as it is once the last statement has run. */
 function isAnyReported(batches: readonly (readonly string[])[], listed: readonly never[] | null = []) {
-  let [passed, isReported] = [watchTables({}, []).passOn([]), false];
+  let [passed, isReported] = [watchTables({}, []).passOn(), false];
   for (const statements of batches) {
     const watch = watchTables(passed, listed);
-    for (const text of statements) if (watch.track({ database: "shop", text })) isReported = true;
-    passed = watch.passOn([]);
+    for (const text of statements)
+      if (watch.track({ database: "shop", text, position: 1 })) isReported = true;
+    passed = watch.passOn();
   }
   return isReported;
 }
@@ -47,9 +49,35 @@ test("without the source's list, no table is forgotten", () => {
 });
 
 test("other tables are reported only if the record of the previous batch does not name its tables", () => {
-  const statement = { database: "shop", text: "ALTER TABLE u MODIFY x int" };
+  const statement = { database: "shop", text: "ALTER TABLE u MODIFY x int", position: 1 };
   assert.ok(!isAnyReported([[NUMBERED, STORED], [statement.text]]));
   assert.ok(watchTables({}, []).track(statement));
-  const many = Array.from({ length: 201 }, (_, index) => ({ database: "shop", table: `t${index}` }));
-  assert.ok(watchTables(watchTables({}, many).passOn([]), []).track(statement));
+  const many = Array.from({ length: 501 }, (_, index) => ({
+    database: "shop",
+    table: `t${index}`,
+    ...DIVIDING,
+  }));
+  assert.ok(watchTables(watchTables({}, many).passOn(), []).track(statement));
+});
+
+test("maintenance that can hide nothing is not reported", () => {
+  const harmless = "CREATE TABLE t (n int, x int AS (n + 1) STORED)";
+  for (const statements of [
+    [STORED, "ALTER TABLE other.t MODIFY x int"],
+    [STORED, "ALTER TABLE t DROP PARTITION p", "ALTER TABLE t ADD PARTITION (PARTITION q ENGINE = InnoDB)"],
+    [harmless, "CREATE TABLE u LIKE t", "CREATE INDEX i ON u (x)", "RENAME TABLE t TO old, u TO t"],
+  ])
+    assert.ok(!isAnyReported([statements.slice(0, -1), statements.slice(-1)]), statements.at(-1));
+  assert.ok(isAnyReported([[STORED, "CREATE INDEX i ON t (x)"], ["RENAME TABLE t TO old, u TO t"]]));
+});
+
+test("a table at risk is unexpected unless the previous record or the batch's DDL has it", () => {
+  const listed = [{ database: "shop", table: "t", ...DIVIDING }];
+  const none = watchTables({}, []).passOn();
+  for (const previous of [{}, none, watchTables({}, null).passOn()])
+    assert.ok(watchTables(previous, listed).hasUnexpectedTable());
+  assert.ok(!watchTables(watchTables({}, listed).passOn(), listed).hasUnexpectedTable());
+  const watch = watchTables(none, listed);
+  watch.track({ database: "shop", text: STORED, position: 1 });
+  assert.ok(!watch.hasUnexpectedTable());
 });

@@ -3,8 +3,8 @@
 // The archiver sees a definition only after the batch has ended, so later DDL can hide why a replay of an earlier event may differ.
 // Such DDL is reported itself. It may lie in a later batch, even one of another archiver, so each record passes the names on.
 import { crc32 } from "node:zlib";
-import type { BackupRecord } from "../../../../core/backup.ts";
-import { unquoteToken } from "../../sql-tokens.ts";
+import { type BackupRecord, UNLISTED_TABLES } from "../../../../core/backup.ts";
+import { hasWriteRisk, type StoredTable } from "../base/stored-tables.ts";
 import {
   type NamedTable,
   rebuiltTables,
@@ -17,90 +17,135 @@ import type { BinlogStatement } from "../binlog/statements.ts";
 type PassedNames = Pick<BackupRecord, "storedTables" | "examinedTables">;
 
 /** A record is a list of labels, so a longer list is stored as "any". */
-const NAMES_MAX = 200;
+const NAMES_MAX = 500;
 const [ANY, NONE, SEPARATOR] = ["any", "none", "+"];
+/** In `examinedTables`, this marks a table that was rebuilt but not renumbered. */
+const REBUILT = "r-";
+/** A stored generated column without one of these has no division, and no date or time. */
+const MAY_USE_SETTING = /^\/$|DATE|TIME|DAY|WEEK|MONTH|YEAR/;
 
-/** Names may share a key, which only adds reports. In a statement that is not UTF-8, only the ASCII characters are known. */
-const keyOf = (table: string): string =>
-  crc32(table.replace(/\P{ASCII}.*/su, "?").toLowerCase()).toString(36);
-const keysOf = (tables: readonly NamedTable[]): string[] => tables.map(({ table }) => keyOf(table));
+/** In a statement that is not UTF-8, only the ASCII characters are known. */
+const knownPart = (name: string): string => name.replace(/\P{ASCII}.*/su, "?").toLowerCase();
+/** Names may share a key, which only adds reports. */
+const keyOf = ({ database, table }: NamedTable): string =>
+  crc32(`${knownPart(database)}.${knownPart(table)}`).toString(36);
 
 const parseKeys = (text: string): Set<string> => new Set(text === NONE ? [] : text.split(SEPARATOR));
 const formatKeys = (keys: ReadonlySet<string>): string =>
   keys.has(ANY) || keys.size > NAMES_MAX ? ANY : [...keys].sort().join(SEPARATOR) || NONE;
 const includes = (keys: ReadonlySet<string>, key: string): boolean => keys.has(key) || keys.has(ANY);
 
+/** What the DDL of a batch has done to a table that has or had a stored generated column. */
+export interface Redefinition {
+  /** Of the last such statement. */
+  readonly position: number;
+  /** The table may have taken or left this name. */
+  readonly isMoved: boolean;
+  /** A statement has spelled out a stored column that may use a setting, and the table has kept its name since. */
+  readonly mayUseSetting: boolean;
+}
+
 export interface TableWatch {
   /** Call it for each statement in order. Returns whether the statement may hide a definition that an earlier event was applied to. */
-  track(statement: Pick<BinlogStatement, "database" | "text">): boolean;
-  /** Whether the table may have had a stored generated column at some time in the batch so far. */
+  track(statement: Pick<BinlogStatement, "database" | "text"> & { readonly position: number }): boolean;
+  /** Whether the table is known to have had a stored generated column at some time in the batch so far. */
+  isStored(table: NamedTable): boolean;
+  /** Also holds for every table if the previous record does not name its tables. */
   mayBeStored(table: NamedTable): boolean;
   hasStoredTables(): boolean;
-  /** Whether DDL in the batch has named the table while it may have had a stored generated column. */
-  isRedefined(table: NamedTable): boolean;
+  redefinitionOf(table: NamedTable): Redefinition | undefined;
   hasRedefinitions(): boolean;
-  /** Whether DDL in the batch has spelled out a stored generated column of the table, and not renamed it since. */
-  isDefined(table: NamedTable): boolean;
-  /** Returns the fields for the batch's record. `listedAfter` is the source's list from after the end of the batch, if there is one. */
-  passOn(listedAfter: readonly NamedTable[]): PassedNames;
+  /** Whether the list has a table at risk that neither the previous record nor any DDL accounts for. Earlier writes to it were not looked for. */
+  hasUnexpectedTable(): boolean;
+  /** Returns the fields for the batch's record. */
+  passOn(): PassedNames;
 }
 
 /** `listed` has the source's tables with stored generated columns at a time before the end of the batch, or is null. */
-export function watchTables(previous: PassedNames, listed: readonly NamedTable[] | null): TableWatch {
-  const inherited = parseKeys(previous.storedTables ?? ANY);
+export function watchTables(previous: PassedNames, listed: readonly StoredTable[] | null): TableWatch {
+  const inherited = parseKeys(previous.storedTables ?? UNLISTED_TABLES);
+  const isUnknown = inherited.has(UNLISTED_TABLES) || inherited.has(ANY);
   const examinedEarlier = parseKeys(previous.examinedTables ?? NONE);
-  const stored = new Set(keysOf(listed ?? []));
-  const [examined, redefined, defined] = [new Set<string>(), new Set<string>(), new Set<string>()];
-  const isKnownStored = (key: string) => stored.has(key) || inherited.has(key);
-  const mayBeStored = (key: string) => stored.has(key) || includes(inherited, key);
+  const listedKeys = new Set(listed?.map(keyOf));
+  const [added, examined] = [new Set<string>(), new Set<string>()];
+  const redefinitions = new Map<string, Redefinition>();
+  let mayDivide = listed?.some(({ usesSetting }) => usesSetting) ?? true;
+  const isStored = (key: string) => listedKeys.has(key) || added.has(key) || inherited.has(key);
+  const mayBeStored = (key: string) => isUnknown || isStored(key);
 
-  function trackReading(tokens: readonly string[], database: string, givesAutoIncrement: boolean): boolean {
+  function redefine(key: string, position: number, change: Partial<Redefinition>): void {
+    if (isStored(key))
+      redefinitions.set(key, {
+        isMoved: false,
+        mayUseSetting: false,
+        ...redefinitions.get(key),
+        ...change,
+        position,
+      });
+  }
+
+  function trackRenaming(from: string, to: string, position: number): boolean {
+    if (isStored(from)) added.add(to);
+    else if (isUnknown && isStored(to)) added.add(from);
+    for (const prefix of ["", REBUILT]) if (examined.has(prefix + from)) examined.add(prefix + to);
+    for (const key of [from, to]) redefine(key, position, { isMoved: true, mayUseSetting: false });
+    return includes(examinedEarlier, from) || examinedEarlier.has(REBUILT + from);
+  }
+
+  function trackReading(
+    tokens: readonly string[],
+    database: string,
+    position: number,
+    isRenumbering: boolean,
+  ): boolean {
     const words = new Set(tokens.map((token) => token.toUpperCase()));
     const has = (...wanted: string[]) => wanted.some((word) => words.has(word));
-    const rebuilt = keysOf(rebuiltTables(tokens, database));
-    const named = [...rebuilt, ...keysOf(tablesAfterKeyword(tokens, database))];
-    const renamings = renamedTables(tokens, database).map(({ from, to }) => ({
-      from: keyOf(from.table),
-      to: keyOf(to.table),
-    }));
-    const wasExamined = (key: string) => examined.has(key) || includes(examinedEarlier, key);
+    const rebuilt = rebuiltTables(tokens, database).map(keyOf);
+    const named = [...rebuilt, ...tablesAfterKeyword("TABLE", tokens, database).map(keyOf)];
     const hides =
       (has("MODIFY", "CHANGE") && rebuilt.some(mayBeStored)) ||
-      (has("PRIMARY", "ENGINE") && named.some(wasExamined)) ||
-      renamings.some(({ from }) => includes(examinedEarlier, from));
+      (has("PRIMARY", "ENGINE") && named.some((key) => examined.has(key) || includes(examinedEarlier, key)));
 
-    const mentioned = tokens.map((token) => keyOf(unquoteToken(token)));
-    const copiesDefinition = has("LIKE", "CONVERT") && mentioned.some(isKnownStored);
-    for (const key of rebuilt) if (givesAutoIncrement || isKnownStored(key)) examined.add(key);
-    if (has("STORED", "PERSISTENT")) for (const key of named) defined.add(key);
-    if (has("STORED", "PERSISTENT") || copiesDefinition) for (const key of named) stored.add(key);
-    for (const { from, to } of renamings) {
-      if (isKnownStored(from)) stored.add(to);
-      if (examined.has(from)) examined.add(to);
-      defined.delete(from);
+    if (isRenumbering) for (const key of rebuilt) examined.add(key);
+    if (mayDivide) for (const key of rebuilt.filter(isStored)) examined.add(REBUILT + key);
+    const isDefinition = has("STORED", "PERSISTENT");
+    const isMoved = has("PARTITION") && has("CONVERT", "EXCHANGE") && named.some(isStored);
+    const isCopy = tablesAfterKeyword("LIKE", tokens, database).map(keyOf).some(isStored);
+    const mayUseSetting = isDefinition && [...words].some((word) => MAY_USE_SETTING.test(word));
+    mayDivide ||= mayUseSetting;
+    for (const key of named) {
+      if (isDefinition || isMoved || isCopy) added.add(key);
+      redefine(key, position, { ...(isMoved && { isMoved }), ...(mayUseSetting && { mayUseSetting }) });
     }
-    for (const key of [...named, ...renamings.flatMap(({ from, to }) => [from, to])])
-      if (mayBeStored(key)) redefined.add(key);
-    return hides;
+    const renamings = renamedTables(tokens, database);
+    return (
+      renamings.map(({ from, to }) => trackRenaming(keyOf(from), keyOf(to), position)).includes(true) || hides
+    );
   }
 
   return {
-    track: ({ database, text }) =>
+    track: ({ database, text, position }) =>
       isTableDdl(text) &&
       readingsOf(text)
-        .map((tokens) => trackReading(tokens, database, autoIncrementTarget(text) !== null))
+        .map((tokens) => trackReading(tokens, database, position, autoIncrementTarget(text) !== null))
         .includes(true),
-    mayBeStored: ({ table }) => mayBeStored(keyOf(table)),
-    hasStoredTables: () => stored.size + inherited.size > 0,
-    isRedefined: ({ table }) => redefined.has(keyOf(table)),
-    hasRedefinitions: () => redefined.size > 0,
-    isDefined: ({ table }) => defined.has(keyOf(table)),
-    passOn(listedAfter) {
+    isStored: (table) => isStored(keyOf(table)),
+    mayBeStored: (table) => mayBeStored(keyOf(table)),
+    hasStoredTables: () => listedKeys.size + added.size + inherited.size > 0,
+    redefinitionOf: (table) => redefinitions.get(keyOf(table)),
+    hasRedefinitions: () => redefinitions.size > 0,
+    hasUnexpectedTable: () =>
+      (listed ?? [])
+        .filter(hasWriteRisk)
+        .map(keyOf)
+        .some((key) => !includes(inherited, key) && !added.has(key)),
+    passOn() {
       // Without a list from before the end of the batch, the hiding DDL may lie several batches ahead.
       const kept = (keys: ReadonlySet<string>) => (listed === null ? keys : []);
       const examinedTables = formatKeys(new Set([...examined, ...kept(examinedEarlier)]));
+      const stored = new Set([...listedKeys, ...added, ...kept(inherited)]);
       return {
-        storedTables: formatKeys(new Set([...stored, ...keysOf(listedAfter), ...kept(inherited)])),
+        storedTables: stored.has(UNLISTED_TABLES) ? UNLISTED_TABLES : formatKeys(stored),
         ...(examinedTables === NONE ? {} : { examinedTables }),
       };
     },
