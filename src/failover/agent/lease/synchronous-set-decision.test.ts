@@ -197,6 +197,23 @@ test("a slow voter that would stop receiving is removed only if a failover can d
   assert.deepEqual(voters(["b", "c", "d"], { promotableSites: [...sites, "d"] }), ["b", "d"]);
 });
 
+test("of standbys that cannot be promoted, a stalled one leaves the set if another still acknowledges commits", () => {
+  const synchronousSet = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
+  const voters = (...streaming: string[]) => {
+    const progressOf = (name: string) => ({
+      flushed: 1_000,
+      sinceMs: streaming.includes(name) ? 0 : -STANDBY_STALLED_MS,
+    });
+    const replication = view(
+      streaming.map((name) => standby(name, 1_000)),
+      ["b", "c"],
+    );
+    const progress = { b: progressOf("b"), c: progressOf("c") };
+    return desiredVoters(state({ synchronousSet, replication, progress, promotableSites: ["a"] })).voters;
+  };
+  assert.deepEqual([voters("b", "c"), voters("c"), voters()], [["b", "c"], ["c"], ["b", "c"]]);
+});
+
 test("an impaired standby is synchronous only if commits would otherwise block or become asynchronous", () => {
   const synchronousSet = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
   const both = view([standby("b", 1_000), standby("c", 1_000)], ["b", "c"]);

@@ -66,9 +66,10 @@ export interface SynchronousSetState {
 
 /**
  * Returns the desired synchronous set: the standbys that keep up. If there are fewer than k, the current members stay,
- * because blocking is better than losing data. With `whenReplicaLost: continue` the set shrinks instead, possibly to
- * none. A standby that is slow to replay or impaired is included only if it is needed. With enforced regions, a standby
- * in the primary's region is included only under `continue`, and only while no other one acknowledges commits.
+ * because blocking is better than losing data; a stalled one still leaves if k others acknowledge commits. With
+ * `whenReplicaLost: continue` the set shrinks instead, possibly to none. A standby that is slow to replay or impaired is
+ * included only if it is needed. With enforced regions, a standby in the primary's region is included only under
+ * `continue`, and only while no other one acknowledges commits.
  */
 export function desiredVoters({
   synchronousSet,
@@ -85,14 +86,14 @@ export function desiredVoters({
   nowMs,
 }: SynchronousSetState): QuorumVoters {
   const standbySites = promotableSites.filter((site) => site !== synchronousSet.primary);
+  const isProgressing = (site: string) => nowMs - (progress[site]?.sinceMs ?? nowMs) < STANDBY_STALLED_MS;
   const healthyStandbys = standbySites.filter((site) => {
     const standby = replication.standbys.find(({ name, state }) => name === site && state === "streaming");
-    const standbyProgress = progress[site];
-    const isProgressing =
-      standbyProgress === undefined || nowMs - standbyProgress.sinceMs < STANDBY_STALLED_MS;
-    if (synchronousSet.standbys.includes(site)) return isProgressing;
+    if (synchronousSet.standbys.includes(site)) return isProgressing(site);
     // A partitioned standby shows as "streaming" for several seconds, and would otherwise be added again.
-    return isProgressing && standby !== undefined && replication.flushed - standby.flushed <= maxHealthyLag;
+    return (
+      isProgressing(site) && standby !== undefined && replication.flushed - standby.flushed <= maxHealthyLag
+    );
   });
   const eligible = (sites: readonly string[]) => eligibleVoters(regions, synchronousSet.primary, sites);
   const healthyEligible = eligible(healthyStandbys);
@@ -123,6 +124,15 @@ export function desiredVoters({
   if (healthyEligible.length >= acknowledgements)
     return { voters: preferredAmong(healthyEligible), acknowledgements };
   const keptVoters = eligible([...new Set([...synchronousSet.standbys, ...healthyEligible])]);
+  // Voters that cannot be promoted may still acknowledge commits. If all have stopped replaying, one must be able to leave for a reseed.
+  const receiving = keptVoters.filter(
+    (site) => isProgressing(site) && acknowledgesCommits(replication, site),
+  );
+  if (receiving.length >= acknowledgements)
+    return {
+      voters: keptVoters.filter((site) => receiving.includes(site) || healthyEligible.includes(site)),
+      acknowledgements,
+    };
   // The current voters are not eligible if the regions have only just begun to be enforced.
   const replacesVoters = regions !== undefined && keptVoters.length < acknowledgements;
   return { voters: replacesVoters ? eligible(standbySites) : keptVoters, acknowledgements };

@@ -35,7 +35,7 @@ import type { CloneProgress } from "../standby/transfer-tracker.ts";
 import type { LogIntegrity } from "../standby/log-integrity.ts";
 import { type ColdSite, startColdSite } from "./cold-site.ts";
 import type { DataMember } from "./data-member.ts";
-import { discardMemberData } from "./discard-data.ts";
+import { discardMemberData, type WithdrawalAttempts, withdrawalAttempts } from "./discard-data.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 import { type Rejoin, type RejoinOptions, startRejoin } from "../standby/rejoin.ts";
 import { noteUnreviewedWrites } from "../standby/unreviewed-writes.ts";
@@ -77,6 +77,7 @@ export interface MemberActions
   extends Pick<ColdSite, "restoreResultOf">,
     Pick<StandbyAttacher, "observeSource" | "failedClones">,
     Pick<PromotionFailures, "abandonedEpoch">,
+    Pick<WithdrawalAttempts, "finalRefusalOf">,
     Pick<Reinitialiser, "reinitialiseResultOf"> {
   /** Whether "reseed" is used instead of "empty". */
   readonly clonesBesideData: boolean;
@@ -119,6 +120,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   let isChangingSyncSet = false;
   let syncSetChanges = 0;
   const promotions = options.policy.trackPromotionFailures?.(options.problems, clock);
+  const withdrawals = withdrawalAttempts();
   const coldSite = startColdSite({ ...options, requests });
   const isSuperseded = (): boolean => queue.next() !== null;
   const rejoin = startRejoin({ ...options, requests, isSuperseded });
@@ -140,7 +142,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     },
   });
 
-  const reinitialiser = startReinitialiser({ ...options, requests, replace: attacher.replace });
+  const reinitialiser = startReinitialiser({ ...options, withdrawals, requests, replace: attacher.replace });
 
   /** Predicts the synchronous set if this site is promoted: the other candidates, except the old primary. */
   function predictSynchronousSet(): SyncStandbyConfig {
@@ -235,7 +237,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   }
 
   async function empty(workflowId: string): Promise<string> {
-    const discardResult = await discardMemberData(workflowId, options);
+    const discardResult = await discardMemberData(workflowId, { ...options, withdrawals });
     return "done" in discardResult ? discardResult.done : requests.notYet(discardResult.notYet);
   }
 
@@ -284,6 +286,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     rejoined: rejoin.markResolved,
     restoreResultOf: coldSite.restoreResultOf,
     reinitialiseResultOf: reinitialiser.reinitialiseResultOf,
+    finalRefusalOf: withdrawals.finalRefusalOf,
     clonesBesideData: options.engine.replication?.clonesBesideData === true,
     isSealing: () => isSealing,
     syncSetChanges: () => (isChangingSyncSet || queue.next()?.do === "set-standbys" ? null : syncSetChanges),

@@ -7,7 +7,7 @@ import { unreviewedRestoreProblems } from "../standby/unreviewed-writes.ts";
 import { type MemberRequests, CLONE_TIMEOUT_MS, DEMOTE_GRACE_MS } from "./requests.ts";
 import { type DiscardDataOptions, clearDataDirectory } from "./discard-data.ts";
 
-export interface ColdSiteOptions extends DiscardDataOptions {
+export interface ColdSiteOptions extends Omit<DiscardDataOptions, "withdrawals"> {
   /** Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
   readonly requests: MemberRequests;

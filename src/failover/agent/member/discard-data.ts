@@ -8,6 +8,7 @@ import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
+import { RECONNECT_MAX_MS } from "../lease/reconnecting-voters.ts";
 import type { DataMember } from "./data-member.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 
@@ -17,6 +18,7 @@ export interface DiscardDataOptions {
   readonly member: Pick<DataMember, "stop" | "start" | "hasData">;
   readonly metadataFile: AgentMetadataFile;
   readonly state: () => FailoverState;
+  readonly withdrawals: WithdrawalAttempts;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -27,6 +29,8 @@ const STOP_GRACE_MS = 3_000;
  */
 const LEAVE_TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
+/** Together they last twice as long as the primary keeps a new voter that has not reconnected (../lease/reconnecting-voters.ts). */
+const WITHDRAWALS_MAX = Math.ceil((2 * RECONNECT_MAX_MS) / LEAVE_TIMEOUT_MS);
 
 /** Explains why this site's data cannot be discarded now, or returns null if it can. */
 export function discardRefusal({ site, view, member }: FailoverState): string | null {
@@ -56,9 +60,13 @@ export async function clearDataDirectory(
  * Stops the member and waits until it has left the synchronous set. Returns null once its data may be replaced.
  * Otherwise returns the reason, and the member keeps running.
  */
-export async function withdrawMember(options: DiscardDataOptions): Promise<string | null> {
-  const { spec, member, metadataFile, state, clock, signal } = options;
-  const initialRefusal = discardRefusal(state());
+export async function withdrawMember(
+  workflowId: string,
+  options: DiscardDataOptions,
+): Promise<string | null> {
+  const { spec, member, metadataFile, state, withdrawals, clock, signal } = options;
+  // An attempt may have been queued before the workflow ended.
+  const initialRefusal = withdrawals.finalRefusalOf(workflowId) ?? discardRefusal(state());
   if (initialRefusal !== null) return initialRefusal;
   // From here on the member has no source, even if this agent crashes.
   await metadataFile.update(() => ({ following: null, attached: null }));
@@ -73,8 +81,30 @@ export async function withdrawMember(options: DiscardDataOptions): Promise<strin
   const refusal = isSynchronous()
     ? `${spec.name} is still recorded as a synchronous standby`
     : discardRefusal(state());
-  if (refusal !== null) member.start();
+  if (refusal === null) return null;
+  withdrawals.recordRefusal(workflowId, refusal);
+  member.start();
   return refusal;
+}
+
+/** Counts a workflow's failed withdrawals. Each one restarts the member, and the workflow blocks every other one meanwhile. */
+export interface WithdrawalAttempts {
+  recordRefusal(workflowId: string, reason: string): void;
+  /** Returns why the workflow must end, or null while it may try again. */
+  finalRefusalOf(workflowId: string): string | null;
+}
+
+export function withdrawalAttempts(): WithdrawalAttempts {
+  let last = { workflowId: "", count: 0, reason: "" };
+  return {
+    recordRefusal(workflowId, reason) {
+      last = { workflowId, count: last.workflowId === workflowId ? last.count + 1 : 1, reason };
+    },
+    finalRefusalOf: (workflowId) =>
+      last.workflowId === workflowId && last.count >= WITHDRAWALS_MAX
+        ? `${last.reason}; the site keeps its data, because it cannot leave while too few other standbys confirm commits. Repair another standby first or, if none can replicate, set strategy.whenReplicaLost: continue in the plan until this one is reinitialised`
+        : null,
+  };
 }
 
 /** Whether the member is a standby of the current primary, and has nothing that the primary lacks. */
@@ -104,7 +134,7 @@ export async function discardMemberData(
   options: DiscardDataOptions,
 ): Promise<{ readonly done: string } | { readonly notYet: string }> {
   const mayBeUnique = !isPlainStandby(options.state());
-  const notYet = await withdrawMember(options);
+  const notYet = await withdrawMember(workflowId, options);
   return notYet === null
     ? { done: await discardWithdrawnData(workflowId, mayBeUnique, options) }
     : { notYet };

@@ -3,11 +3,16 @@ import { test } from "node:test";
 import { definiteError } from "../../../core/outcome.ts";
 import { systemClock } from "../../../platform/runtime/clock.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
+import { withdrawalAttempts } from "../member/discard-data.ts";
 import type { AgentMetadata } from "../member/metadata.ts";
 import { type ReinitialiserOptions, startReinitialiser } from "./reinitialise.ts";
 
 /** A standby of epoch 1 that has left the synchronous set. `done` lists what happens to it. */
-function standby(replace: (cancel: AbortSignal, failOver: () => void) => Promise<void>, member = {}) {
+function standby(
+  replace: (cancel: AbortSignal, failOver: () => void) => Promise<void>,
+  member = {},
+  change = {},
+) {
   const done: string[] = [];
   let metadata = { emptiedFor: null, attached: null } as AgentMetadata;
   let epoch = { epoch: 1, phase: "opened", primary: "a" };
@@ -31,13 +36,14 @@ function standby(replace: (cancel: AbortSignal, failOver: () => void) => Promise
       update: async (change) => void (metadata = { ...metadata, ...change(metadata) }),
     },
     state,
+    withdrawals: withdrawalAttempts(),
     requests: { notYet: (what) => assert.fail(what) },
     replace: (_primary, _epoch, cancel) =>
       replace(cancel, () => void (epoch = { ...epoch, epoch: 2, phase: "sealing" })),
     clock: systemClock,
     signal: new AbortController().signal,
   };
-  return { ...startReinitialiser(options), done, emptiedFor: () => metadata.emptiedFor };
+  return { ...startReinitialiser({ ...options, ...change }), done, emptiedFor: () => metadata.emptiedFor };
 }
 
 const noSpace = definiteError("NO_SPACE_FOR_CLONE", 3, "only 1 MB is free", "b", "free space");
@@ -62,4 +68,27 @@ test("data with writes of its own is set aside instead of replaced", async () =>
   const site = standby(() => assert.fail("cloned over the data"), { hasDiverged: true });
   await site.reinitialise("1-x");
   assert.deepEqual(site.done, ["set aside", "start"]);
+});
+
+test("a standby that cannot leave the synchronous set keeps its data, and is stopped only a few times", async () => {
+  let nowMs = 0;
+  const withdrawals = withdrawalAttempts();
+  const view = {
+    epoch: { value: { phase: "opened", primary: "a" } },
+    opened: { value: { standbys: ["b", "c"], acknowledgements: 1 } },
+  };
+  const site = standby(
+    () => assert.fail("cloned"),
+    {},
+    {
+      withdrawals,
+      state: () => ({ site: "b", member: { role: "standby" }, view }),
+      clock: { nowMs: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) },
+    },
+  );
+  for (let attempt = 0; attempt < 10; attempt += 1)
+    await assert.rejects(site.reinitialise("1-x"), /still recorded/);
+  assert.deepEqual(site.done, Array(6).fill("start"));
+  assert.match(withdrawals.finalRefusalOf("1-x") ?? "", /keeps its data.*Repair another standby/);
+  assert.equal(withdrawals.finalRefusalOf("1-y"), null);
 });

@@ -92,7 +92,7 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
       if (lastRun?.workflowId === workflowId || metadataFile.current().emptiedFor === workflowId)
         return "the request has already been handled";
       const isUnique = await mayBeUnique();
-      const refusal = await withdrawMember(options);
+      const refusal = await withdrawMember(workflowId, options);
       if (refusal !== null) return requests.notYet(refusal);
       try {
         const what = await replaceWithdrawn(workflowId, isUnique);

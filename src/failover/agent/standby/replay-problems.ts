@@ -182,7 +182,8 @@ export function startReplayMonitor(options: ReplayMonitorOptions): ReplayMonitor
       const { replicationError: error, problems: diagnosed = [] } =
         observed.kind === "known" ? observed.value : {};
       problems.report("replay", [
-        ...problemsOf(observed),
+        // A replay that has stopped is behind too, but not for the reasons that REPLAY_BEHIND names.
+        ...problemsOf(observed).filter(({ code }) => code !== "REPLAY_BEHIND" || error?.stopsReplay !== true),
         ...replicationErrorProblems(site, error),
         ...diagnosed,
       ]);

@@ -23,6 +23,7 @@ test("a reinitialise that has removed the old data ends after three failed clone
       clonesBesideData: true,
       offer: () => assert.fail("the site clones itself"),
       reinitialiseResultOf: () => null,
+      finalRefusalOf: () => null,
       failedClones: () => ({ count, last }),
     },
     decisions: { state: () => state },

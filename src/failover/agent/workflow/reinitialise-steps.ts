@@ -14,7 +14,7 @@ interface ReinitialiseContext {
   readonly metadataFile: AgentMetadataFile;
   readonly actions: Pick<
     MemberActions,
-    "offer" | "reinitialiseResultOf" | "clonesBesideData" | "failedClones"
+    "offer" | "reinitialiseResultOf" | "clonesBesideData" | "failedClones" | "finalRefusalOf"
   >;
   readonly decisions: Pick<DecisionLoop, "state">;
   readonly proof: (what: string) => StepProof;
@@ -64,7 +64,7 @@ export function reinitialiseStepPerformers({
       const { code, what, next } = result.failure;
       return { refused: `the clone failed, and the site keeps its old data: ${code}: ${what}; ${next}` };
     }
-    const reason = discardRefusal(state);
+    const reason = actions.finalRefusalOf(workflow.id) ?? discardRefusal(state);
     if (reason !== null) return { refused: reason };
     actions.offer({ do: "reseed", flow: workflow.id });
     return null;
@@ -91,7 +91,10 @@ export function reinitialiseStepPerformers({
         if (actions.clonesBesideData)
           return proof("the old data is kept until the clone is complete, if there is space for both");
         actions.offer({ do: "empty", flow: workflow.id });
-        return await until(() => emptiedProof(workflow));
+        return await until(() => {
+          const refused = actions.finalRefusalOf(workflow.id);
+          return emptiedProof(workflow) ?? (refused === null ? null : { refused });
+        });
       },
     },
     seed: {

@@ -24,7 +24,12 @@ export interface StepContext extends LostSitesContext {
   readonly metadataFile: AgentMetadataFile;
   readonly actions: Pick<
     MemberActions,
-    "offer" | "restoreResultOf" | "reinitialiseResultOf" | "clonesBesideData" | "failedClones"
+    | "offer"
+    | "restoreResultOf"
+    | "reinitialiseResultOf"
+    | "clonesBesideData"
+    | "failedClones"
+    | "finalRefusalOf"
   >;
   readonly decisions: DecisionLoop;
   readonly workflowStore: WorkflowStore;

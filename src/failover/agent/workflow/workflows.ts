@@ -66,7 +66,12 @@ export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" 
   readonly metadataFile: AgentMetadataFile;
   readonly actions: Pick<
     MemberActions,
-    "offer" | "restoreResultOf" | "reinitialiseResultOf" | "clonesBesideData" | "failedClones"
+    | "offer"
+    | "restoreResultOf"
+    | "reinitialiseResultOf"
+    | "clonesBesideData"
+    | "failedClones"
+    | "finalRefusalOf"
   >;
   readonly decisions: DecisionLoop;
   readonly storeClient: StoreClient;

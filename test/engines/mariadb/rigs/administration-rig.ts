@@ -64,6 +64,29 @@ async function ownWrites(agents: RigAgents) {
   return { other, next: (await agents.untilHealthy(90_000)).primary, rows: await everywhere() };
 }
 
+/** An update of a row that only the primary has stops the replay on every replica. */
+async function stoppedReplicas(agents: RigAgents) {
+  const { primary } = await agents.untilHealthy(60_000);
+  const standbys = standbysOf(primary);
+  const reinitialiseOne = async (site: RigSiteName) => {
+    const { code, stdout, stderr } = await agents.runCli(null, "reinitialise", site, "--reason", "a test");
+    return { code, output: stdout + stderr };
+  };
+  await administer(primary, "SET sql_log_bin = 0", "INSERT INTO shop.notes VALUES (70)");
+  await administer(primary, "UPDATE shop.notes SET id = 71 WHERE id = 70");
+  for (const site of standbys) await problemAt(agents, site, "REPLICATION_STOPPED");
+  await administer(standbys[1], "STOP SLAVE IO_THREAD");
+  const alone = await reinitialiseOne(standbys[0]);
+  await administer(standbys[1], "START SLAVE IO_THREAD");
+  const attempts = [await reinitialiseOne(standbys[0])];
+  await until("the other replica is no longer needed", 60_000, async () => {
+    const attempt = await reinitialiseOne(standbys[1]);
+    return attempt.code === 4 ? null : attempts.push(attempt);
+  });
+  await agents.untilHealthy(60_000);
+  return { alone, attempts };
+}
+
 /** The PID file has the ID in the site's own namespace, so the server is found by its working directory. */
 async function serverPidOf(site: RigSiteName): Promise<number> {
   for (const pid of await listDirectory("/proc"))
@@ -100,6 +123,7 @@ await runRigDrill(
     report({ globalLock: await globalLock(agents) });
     report({ reinitialise: await reinitialise(agents) });
     report({ ownWrites: await ownWrites(agents) });
+    report({ stoppedReplicas: await stoppedReplicas(agents) });
     return { cancelledCommit: await cancelledCommit(agents) };
   },
 );

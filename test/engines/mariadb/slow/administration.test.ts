@@ -12,6 +12,7 @@ interface Results {
   readonly globalLock: { readonly before: unknown; readonly after: unknown };
   readonly reinitialise: { readonly failed: Attempt; readonly repeated: Attempt };
   readonly ownWrites: { readonly other: string; readonly next: string; readonly rows: readonly string[] };
+  readonly stoppedReplicas: { readonly alone: Attempt; readonly attempts: readonly Attempt[] };
   readonly cancelledCommit: { readonly waited: boolean; readonly forced: number; readonly output: string };
 }
 
@@ -19,7 +20,7 @@ describe("administration of a MariaDB cluster", () => {
   let results: Results;
   before(async () => {
     const rig = "test/engines/mariadb/rigs/administration-rig.ts";
-    results = Object.assign({}, ...(await runRig<Partial<Results>>(rig, [], 480_000, "mariadb"))) as Results;
+    results = Object.assign({}, ...(await runRig<Partial<Results>>(rig, [], 600_000, "mariadb"))) as Results;
   });
 
   test("a global read lock is reported, and causes no failover", () => {
@@ -41,6 +42,16 @@ describe("administration of a MariaDB cluster", () => {
   test("a replica with writes of its own is not promoted, and is cloned again", () => {
     const { other, next, rows } = results.ownWrites;
     assert.deepEqual([next, rows], [other, ["1", "1", "1"]]);
+  });
+
+  test("if every replica has stopped replaying, each can be reinitialised", () => {
+    for (const { code, output } of results.stoppedReplicas.attempts) assert.equal(code, 0, output);
+  });
+
+  test("a reinitialise ends with the reason if no other replica confirms commits", () => {
+    const { code, output } = results.stoppedReplicas.alone;
+    assert.equal(code, 4, output);
+    assert.match(output, /keeps its data|would be left/);
   });
 
   test("after a cancelled commit that no standby has confirmed, a failover needs --allow-data-loss", () => {
