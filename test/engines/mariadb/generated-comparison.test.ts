@@ -110,7 +110,11 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     );
     const [problem] = await reported("GENERATED_VALUES_DIFFER aria keyless");
     assert.deepEqual([problem?.unverified, problem?.promotion], [true, undefined]);
-    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "TRUNCATE app.keyless");
+    // An ordinary column keeps its values, so the table stays reported until it has been compared.
+    await sql(primary, "ALTER TABLE app.aria MODIFY s DECIMAL(30, 12)", "DROP TABLE app.keyless");
+    const [former] = await reported("GENERATED_VALUES_DIFFER aria");
+    assert.match(former?.remedy ?? "", /reinitialise.*outlast\.uncompared/);
+    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB");
     await reported();
   });
 });

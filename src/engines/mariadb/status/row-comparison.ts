@@ -33,6 +33,7 @@ import {
   type TableName,
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
+import { type FormerlyGeneratedTables, formerlyGeneratedTables } from "./formerly-generated.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
@@ -62,6 +63,13 @@ const STATEMENT_TIMED_OUT = 1969;
 /** The ranges that differ, by table. A range includes generated columns if only they differ. */
 type Differences = Map<string, RowRange>;
 
+/** These outlast a change of the primary. */
+interface Findings {
+  readonly differences: Differences;
+  readonly uncompared: UncomparedTables;
+  readonly formerlyGenerated: FormerlyGeneratedTables;
+}
+
 const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
 
 const boundOf = (row: MariadbRow | undefined): RowRange["upTo"] =>
@@ -80,8 +88,7 @@ function errorNumberOf(cause: unknown): number | null {
 async function compareRows(
   member: MemberSpec,
   source: MemberAddress,
-  differences: Differences,
-  uncompared: UncomparedTables,
+  { differences, uncompared, formerlyGenerated }: Findings,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -172,8 +179,13 @@ async function compareRows(
 
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
-    await compareColumns(withoutGeneratedColumns(table));
-    if (hasGeneratedColumns(table)) uncompared.recordTable(nameOf(table), await compareColumns(table));
+    const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
+    const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
+    if (signal.aborted) return;
+    uncompared.recordTable(nameOf(table), result);
+    if (result === "complete") await formerlyGenerated.update(timedReplicaQuery, { compared: nameOf(table) });
+    if (result === "unsupported" && hasGeneratedColumns(table) && uncompared.isAtRisk(nameOf(table)))
+      await formerlyGenerated.update(timedReplicaQuery, { unsupported: [nameOf(table)] });
   }
 
   /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
@@ -230,6 +242,7 @@ async function compareRows(
         return null;
       });
       uncompared.beginPass(stored, new Set(tables.map(nameOf)));
+      await formerlyGenerated.update(timedReplicaQuery, { unsupported: uncompared.unsupported() });
       for (const table of tables) await compareTable(table);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;
@@ -248,6 +261,7 @@ async function compareRows(
 export function startRowComparison(member: MemberSpec, clock: Clock): RowComparison {
   const differences: Differences = new Map();
   const uncompared = uncomparedTables();
+  const formerlyGenerated = formerlyGeneratedTables(member, uncompared);
   let current: { readonly leader: string | null; readonly stop: AbortController } | null = null;
   let running = Promise.resolve();
   let failure: string | null = null;
@@ -262,7 +276,13 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
         failure = null;
         if (leader === member.name) differences.clear();
         else if (source !== undefined)
-          await compareRows(member, source, differences, uncompared, clock, stop.signal);
+          await compareRows(
+            member,
+            source,
+            { differences, uncompared, formerlyGenerated },
+            clock,
+            stop.signal,
+          );
       })
       .catch((cause: Error) => void (failure = cause.message));
   }
@@ -288,7 +308,9 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
-        ...(leader === member.name ? [] : uncompared.problems(member.name)),
+        ...(leader === member.name
+          ? []
+          : [...uncompared.problems(member.name), ...formerlyGenerated.problems()]),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];
     },

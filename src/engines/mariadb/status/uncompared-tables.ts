@@ -16,6 +16,12 @@ export interface UncomparedTables {
   /** Returns the dates of which one must be invalid for the table's values to differ. It has none if they can differ in any row, or in none. */
   decisiveDates(name: string): readonly string[];
   recordTable(name: string, result: TableResult): void;
+  /** Whether the current pass knows which tables are at risk. */
+  isListed(): boolean;
+  /** Whether the table's generated values may differ. */
+  isAtRisk(name: string): boolean;
+  /** The tables at risk that no pass can compare. */
+  unsupported(): string[];
   /** No table can be compared while the replica lags, cannot reach the primary, or runs another release series than the primary. */
   recordAttempt(hasCaughtUp: boolean): void;
   problems(site: string): SiteProblem[];
@@ -55,6 +61,9 @@ export function uncomparedTables(): UncomparedTables {
       if (result === "unsupported") passes.set(name, Infinity);
       else passes.set(name, result === "partial" && recomputed.has(name) ? earlier + 1 : 0);
     },
+    isListed: () => unlistedPasses === 0,
+    isAtRisk: (name) => passes.has(name),
+    unsupported: () => [...passes].flatMap(([name, count]) => (count === Infinity ? name : [])),
     recordAttempt(hasCaughtUp) {
       laggingAttempts = hasCaughtUp ? 0 : laggingAttempts + 1;
     },
@@ -71,7 +80,7 @@ export function uncomparedTables(): UncomparedTables {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags, cannot query the primary or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
-        "on the primary, make those columns virtual or ordinary ones, or remove that obstacle (docs/how-to/failover.md#generated-values-that-differ-on-a-mariadb-replica)",
+        "remove that obstacle, or make those columns virtual on the primary; if you make them ordinary ones, reinitialise every replica before rows of a table without a primary key change again (docs/how-to/failover.md#generated-values-that-differ-on-a-mariadb-replica)",
       );
       return [{ ...problem, unverified: true }];
     },

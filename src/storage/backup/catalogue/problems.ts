@@ -82,7 +82,7 @@ export function failedRestoreTestProblems(records: readonly BackupRecord[]): Cat
     {
       code: "BACKUP_NOT_PROVEN",
       what: `the last restore test of ${last.workload}, at ${last.at}, failed with ${last.failed}`,
-      next: "see the log of 'outlast backup run' for the cause; the next successful restore test clears this problem",
+      next: "see the log of 'outlast backup run' for the cause; it repeats a failed test after five minutes, and the next one that passes clears this problem",
     },
   ];
 }
@@ -122,7 +122,7 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
     return [
       {
         code: "BINLOG_HAS_STATEMENTS",
-        what: `since base backup ${backup.id}, the binlog has statements whose replay may give different rows; a restore names them`,
+        what: `since base backup ${backup.id}, the binlog has statements whose replay may give different rows; a restore names those that it cannot clear`,
         next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or alters a table with a stored generated column, or server restarts while no archiver ran",
       },
     ];
@@ -165,7 +165,7 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Catalo
     {
       code: "GENERATED_VALUES_DIFFER",
       what: `since base backup ${backup.id}, the binlog has writes whose replay may give stored generated columns other values, most recently to ${last.generatedTable}; a restore checks each column`,
-      next: "if such a column uses a TIMESTAMP, a division, an invalid date or a date made from text or numbers, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
+      next: "if such a column depends on a session setting, as one with a TIMESTAMP, a division, a regular expression or an invalid date does, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
     },
   ];
 }

@@ -130,12 +130,14 @@ test("the replay uses the source's default_time_zone, also after DDL in another 
 
 test("an UPDATE whose values the binlog lacks is reported if the column uses a setting", async () => {
   const result = await restoreAfter("updated", {
+    settings: ["sql-mode=ANSI_QUOTES"],
     zones: ["Europe/Berlin", "UTC"],
     base: [
       `CREATE TABLE ev ${ZONED}`,
       `CREATE TABLE iso ${DIVIDING}`,
       `CREATE TABLE names (n text, deleted timestamp NULL, d datetime, sound text AS (soundex(n)) STORED,
         active text AS (if(deleted IS NULL, n, NULL)) STORED, due datetime AS (d + INTERVAL 1 WEEK) STORED,
+        matched int AS (n REGEXP '^b') STORED, digits text AS (regexp_replace(n, 'x', '')) STORED, hash text AS (password(n)) STORED,
         local datetime AS (convert_tz(d, '+00:00', 'SYSTEM')) STORED)`,
       "INSERT INTO names (n) VALUES ('a')",
       "INSERT INTO ev (id) VALUES (1)",
@@ -145,7 +147,10 @@ test("an UPDATE whose values the binlog lacks is reported if the column uses a s
       ["UPDATE ev SET t = '2027-01-01 00:30'", "UPDATE iso SET a = 1, b = 7", "UPDATE names SET n = 'b'"],
     ],
   });
-  assertResult(result, { different: ["ev"], unlogged: ["ev.day", "iso.s", "names.local"] });
+  assertResult(result, {
+    different: ["ev"],
+    unlogged: ["ev.day", "iso.s", "names.digits", "names.hash", "names.local", "names.matched"],
+  });
 });
 
 test("values that were computed from an invalid date are reported, whatever the expression", async () => {
@@ -193,6 +198,8 @@ test("columns that use no setting are not reported, whatever their type", async 
     "text COMPRESSED AS (repeat(j, 20))",
     "decimal(12, 2) AS (id * 1.19)",
     "float AS (sqrt(id))",
+    "text AS (concat_ws(' ', upper(trim(j)), substring(j, 2), length(j), sha1(j), ceil(power(id, 2)), instr(j, 'a'), bin(id)))",
+    "int AS (case when id in (1, 2) and not (id > 1) then datediff(created, created) else day(created) div (id + 1) end)",
     "bit(3) AS (id % 2)",
     "enum('no', 'yes') AS (if(id > 1, 'yes', 'no'))",
     "point AS (point(id, 2))",

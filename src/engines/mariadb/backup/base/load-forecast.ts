@@ -5,7 +5,8 @@ import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
 import { refusalNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import { quoteMariadbIdentifier } from "./column-values.ts";
-import { readSettingDependence, readsSettingDirectly, type StoredColumn } from "./stored-columns.ts";
+import { readsSettingDirectly } from "./setting-free-functions.ts";
+import { readSettingDependence, type StoredColumn } from "./stored-columns.ts";
 import { textLiteral } from "./table-rows.ts";
 
 /** Rows are loaded as they were stored, even if today's rules would reject them. */

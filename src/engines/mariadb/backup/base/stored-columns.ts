@@ -1,24 +1,16 @@
 // Lists stored generated columns, which MariaDB computes again when it loads a dump or applies a row event, and finds out which
 // of them depend on a session setting, such as time_zone, div_precision_increment or sql_mode.
-import { sqlTokens } from "../../sql-tokens.ts";
+import { sqlTokens, unquoteToken } from "../../sql-tokens.ts";
 import type { NamedTable } from "../binlog/rebuilt-tables.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import { quoteMariadbIdentifier } from "./column-values.ts";
+import { readsSettingDirectly } from "./setting-free-functions.ts";
 import { type GeneratedColumn, mayDependOnZone, textLiteral } from "./table-rows.ts";
 
 const COLUMNS = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, EXTRA AS extra,
   IFNULL(GENERATION_EXPRESSION, '') AS expression FROM information_schema.COLUMNS
   WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys')`;
 const WITHOUT_EXPRESSION = /^(?:ROW START|ROW END|)$/;
-/** They read default_week_format, lc_time_names or block_encryption_mode, which a row event lacks. Current versions refuse most in a new stored column. */
-const SETTING_FUNCTIONS = new Set([
-  "WEEK",
-  "DAYNAME",
-  "MONTHNAME",
-  "DATE_FORMAT",
-  "AES_ENCRYPT",
-  "AES_DECRYPT",
-]);
 /** Matches the keywords and the names of functions that take a date or a time. */
 const TEMPORAL_WORD = /^\w*(?:DATE|TIME|DAY|WEEK|MONTH|QUARTER|YEAR|HOUR|MINUTE|SECOND|INTERVAL|CONVERT_TZ)/;
 /** These compute with a TIME without converting it to a date. */
@@ -56,16 +48,12 @@ export const listStoredColumns = async (query: MariadbRowQuery): Promise<StoredC
       type: String(type),
     }));
 
-/** Whether the expression itself has a division, or a function that reads a setting other than the time zone. */
-export const readsSettingDirectly = (expression: string): boolean =>
-  sqlTokens(expression.toUpperCase()).some(
-    (token, index, tokens) =>
-      token === "/" || (SETTING_FUNCTIONS.has(token) && /^(?:\(|FROM)$/.test(tokens[index + 1] ?? "")),
-  );
-
 /** `columns` has the table's other columns, by their quoted names in upper case. */
 function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Source>): SettingDependence {
-  const tokens = sqlTokens(column.expression).map((token) => token.toUpperCase());
+  // With ANSI_QUOTES, the server prints names in double quotes.
+  const tokens = sqlTokens(column.expression.toUpperCase()).map((token) =>
+    token.startsWith('"') ? quoteMariadbIdentifier(unquoteToken(token)) : token,
+  );
   const isDate = column.type.startsWith("date");
   const temporalWords = tokens.filter((token) => TEMPORAL_WORD.test(token));
   const hasOnlyTimes = tokens.every((token) => (columns.get(token)?.type ?? "time") === "time");

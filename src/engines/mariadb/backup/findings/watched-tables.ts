@@ -21,8 +21,8 @@ const NAMES_MAX = 500;
 const [ANY, NONE, SEPARATOR] = ["any", "none", "+"];
 /** In `examinedTables`, this marks a table that was rebuilt but not renumbered. */
 const REBUILT = "r-";
-/** A stored generated column without one of these has no division, and no date or time. */
-const MAY_USE_SETTING = /^\/$|DATE|TIME|DAY|WEEK|MONTH|YEAR/;
+/** A stored generated column without one of these has no division, regular expression, date or time. */
+const MAY_USE_SETTING = /^\/$|DATE|TIME|DAY|WEEK|MONTH|YEAR|REGEXP|RLIKE|PASSWORD/;
 
 /** In a statement that is not UTF-8, only the ASCII characters are known. */
 const knownPart = (name: string): string => name.replace(/\P{ASCII}.*/su, "?").toLowerCase();

@@ -1,0 +1,81 @@
+// Remembers the tables that the row comparison cannot cover and whose generated values may differ (uncompared-tables.ts), so that
+// they are still reported once their columns have been made ordinary ones. That keeps the values, different or not.
+//
+// The list is a file in the data directory, so a clone replaces it together with the values that it describes.
+import { join } from "node:path";
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
+import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import type { MemberSpec } from "../../contracts/engine.ts";
+import { mariadbLiteral } from "../config/settings.ts";
+import type { MariadbRow } from "../connection/pool.ts";
+import { mariadbLayout } from "../layout.ts";
+import { listSomeNames } from "./unclonable-tables.ts";
+import type { UncomparedTables } from "./uncompared-tables.ts";
+
+const LIST_FILE = "outlast.uncompared";
+/** A line is one of these, followed by DATABASE.TABLE. */
+const [GENERATED, FORMER] = ["generated ", "former "];
+
+export interface FormerlyGeneratedTables {
+  /** Brings the file up to date. `unsupported` tables have just been seen to be at risk, and all rows of `compared` have been compared. */
+  update(
+    query: (text: string) => Promise<readonly MariadbRow[]>,
+    found: { readonly unsupported?: readonly string[]; readonly compared?: string },
+  ): Promise<void>;
+  problems(): SiteProblem[];
+}
+
+const existsQuery = (name: string): string =>
+  `SELECT 1 FROM information_schema.TABLES WHERE CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = BINARY ${mariadbLiteral(name)}`;
+const namesWith = (prefix: string, text: string): string[] =>
+  text.split("\n").flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
+
+export function formerlyGeneratedTables(
+  { name: site, memberDirectory }: Pick<MemberSpec, "name" | "memberDirectory">,
+  uncompared: Pick<UncomparedTables, "isListed" | "isAtRisk">,
+): FormerlyGeneratedTables {
+  const file = join(mariadbLayout(memberDirectory).datadir, LIST_FILE);
+  let former: readonly string[] = [];
+  let failure: SiteProblem | null = null;
+
+  const rewrite: FormerlyGeneratedTables["update"] = async (query, { unsupported = [], compared }) => {
+    const text = (await readText(file)) ?? "";
+    const [generated, changed] = [new Set(unsupported), new Set(namesWith(FORMER, text))];
+    // A table that was dropped or renamed while it was at risk is forgotten, because it is found again under a new name.
+    for (const name of namesWith(GENERATED, text))
+      if (!uncompared.isListed() || uncompared.isAtRisk(name)) generated.add(name);
+      else if ((await query(existsQuery(name))).length > 0) changed.add(name);
+    if (compared !== undefined) for (const names of [generated, changed]) names.delete(compared);
+    former = [...changed].sort();
+    const lines = [
+      ...[...generated].sort().map((name) => GENERATED + name),
+      ...former.map((name) => FORMER + name),
+    ];
+    const updated = lines.map((line) => `${line}\n`).join("");
+    if (updated !== text) await writeFileAtomic(file, updated);
+  };
+
+  return {
+    async update(query, found) {
+      try {
+        await rewrite(query, found);
+        failure = null;
+      } catch (cause) {
+        if ((cause as NodeJS.ErrnoException).code === "ENOENT") return; // The data directory is being replaced.
+        const { what, next } = diskFailure(cause);
+        failure = warningProblem("CHECK_FAILED", `cannot update ${file}: ${what}`, next);
+      }
+    },
+    problems() {
+      const problem = warningProblem(
+        "GENERATED_VALUES_DIFFER",
+        `${site} may still have other values than the primary in tables that had stored generated columns and cannot be compared: ${listSomeNames(former)}`,
+        `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped them, remove ${file} instead`,
+      );
+      return [...(former.length > 0 ? [problem] : []), ...(failure === null ? [] : [failure])].map(
+        (each) => ({ ...each, unverified: true }),
+      );
+    },
+  };
+}
