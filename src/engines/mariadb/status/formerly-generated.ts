@@ -18,10 +18,10 @@ const LIST_FILE = "outlast.uncompared";
 const [GENERATED, FORMER] = ["generated ", "former "];
 
 export interface FormerlyGeneratedTables {
-  /** Brings the file up to date. `unsupported` tables have just been seen to be at risk, and all rows of `compared` have been compared. */
+  /** Brings the file up to date. `atRisk` tables have just been seen to be at risk, and all rows of `compared` have been compared. `query` returns null if it fails. */
   update(
-    query: (text: string) => Promise<readonly MariadbRow[]>,
-    found: { readonly unsupported?: readonly string[]; readonly compared?: string },
+    query: (text: string) => Promise<readonly MariadbRow[] | null>,
+    found: { readonly atRisk?: readonly string[]; readonly compared?: string },
   ): Promise<void>;
   problems(): SiteProblem[];
 }
@@ -39,13 +39,13 @@ export function formerlyGeneratedTables(
   let former: readonly string[] = [];
   let failure: SiteProblem | null = null;
 
-  const rewrite: FormerlyGeneratedTables["update"] = async (query, { unsupported = [], compared }) => {
+  const rewrite: FormerlyGeneratedTables["update"] = async (query, { atRisk = [], compared }) => {
     const text = (await readText(file)) ?? "";
-    const [generated, changed] = [new Set(unsupported), new Set(namesWith(FORMER, text))];
+    const [generated, changed] = [new Set(atRisk), new Set(namesWith(FORMER, text))];
     // A table that was dropped or renamed while it was at risk is forgotten, because it is found again under a new name.
     for (const name of namesWith(GENERATED, text))
       if (!uncompared.isListed() || uncompared.isAtRisk(name)) generated.add(name);
-      else if ((await query(existsQuery(name))).length > 0) changed.add(name);
+      else if ((await query(existsQuery(name)))?.length !== 0) changed.add(name);
     if (compared !== undefined) for (const names of [generated, changed]) names.delete(compared);
     former = [...changed].sort();
     const lines = [
@@ -71,7 +71,7 @@ export function formerlyGeneratedTables(
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than the primary in tables that had stored generated columns and cannot be compared: ${listSomeNames(former)}`,
-        `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped them, remove ${file} instead`,
+        `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       return [...(former.length > 0 ? [problem] : []), ...(failure === null ? [] : [failure])].map(
         (each) => ({ ...each, unverified: true }),

@@ -84,6 +84,11 @@ function errorNumberOf(cause: unknown): number | null {
   return typeof errno === "number" && errno > 0 && fatal !== true ? errno : null;
 }
 
+function nullIfQueryFailed(cause: unknown): null {
+  if (cause instanceof OutlastError) return null;
+  throw cause;
+}
+
 /** Runs until `signal` aborts. */
 async function compareRows(
   member: MemberSpec,
@@ -105,6 +110,9 @@ async function compareRows(
     const startedMs = clock.nowMs();
     return await query(replica, text, limitMs).finally(() => (workMs += clock.nowMs() - startedMs));
   }
+  const list = (text: string) =>
+    timedReplicaQuery(`SET STATEMENT max_statement_time = 0 FOR ${text}`, LIST_MAX_MS);
+  const listOrNull = (text: string) => list(text).catch(nullIfQueryFailed);
   async function pause(atLeastMs = 0): Promise<void> {
     await clock.sleep(Math.max(atLeastMs, Math.min(PAUSE_MAX_MS, workMs * PAUSE_FACTOR)), signal);
     workMs = 0;
@@ -183,9 +191,9 @@ async function compareRows(
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
     if (signal.aborted) return;
     uncompared.recordTable(nameOf(table), result);
-    if (result === "complete") await formerlyGenerated.update(timedReplicaQuery, { compared: nameOf(table) });
-    if (result === "unsupported" && hasGeneratedColumns(table) && uncompared.isAtRisk(nameOf(table)))
-      await formerlyGenerated.update(timedReplicaQuery, { unsupported: [nameOf(table)] });
+    if (result === "complete") await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
+    else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
+      await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
   }
 
   /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
@@ -231,18 +239,14 @@ async function compareRows(
 
   while (!signal.aborted) {
     try {
-      const list = (text: string) =>
-        timedReplicaQuery(`SET STATEMENT max_statement_time = 0 FOR ${text}`, LIST_MAX_MS);
       const tables = (await list(COMPARED_TABLES_SQL)).map(({ db, name }) => ({
         db: String(db),
         name: String(name),
       }));
-      const stored = await listStoredTables(list).catch((cause: unknown) => {
-        errorNumberOf(cause); // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
-        return null;
-      });
+      // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
+      const stored = await listStoredTables(list).catch(nullIfQueryFailed);
       uncompared.beginPass(stored, new Set(tables.map(nameOf)));
-      await formerlyGenerated.update(timedReplicaQuery, { unsupported: uncompared.unsupported() });
+      await formerlyGenerated.update(listOrNull, { atRisk: uncompared.names() });
       for (const table of tables) await compareTable(table);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;

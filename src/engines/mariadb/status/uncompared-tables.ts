@@ -20,8 +20,8 @@ export interface UncomparedTables {
   isListed(): boolean;
   /** Whether the table's generated values may differ. */
   isAtRisk(name: string): boolean;
-  /** The tables at risk that no pass can compare. */
-  unsupported(): string[];
+  /** The tables at risk that the last passes could not compare. */
+  names(): string[];
   /** No table can be compared while the replica lags, cannot reach the primary, or runs another release series than the primary. */
   recordAttempt(hasCaughtUp: boolean): void;
   problems(site: string): SiteProblem[];
@@ -63,7 +63,7 @@ export function uncomparedTables(): UncomparedTables {
     },
     isListed: () => unlistedPasses === 0,
     isAtRisk: (name) => passes.has(name),
-    unsupported: () => [...passes].flatMap(([name, count]) => (count === Infinity ? name : [])),
+    names: () => [...passes].flatMap(([name, count]) => (count >= PARTIAL_PASSES_MAX ? name : [])),
     recordAttempt(hasCaughtUp) {
       laggingAttempts = hasCaughtUp ? 0 : laggingAttempts + 1;
     },

@@ -214,6 +214,15 @@ test("of standbys that cannot be promoted, a stalled one leaves the set if anoth
   assert.deepEqual([voters("b", "c"), voters("c"), voters()], [["b", "c"], ["c"], ["b", "c"]]);
 });
 
+test("a standby that cannot be promoted stays in the set if one observation misses it", () => {
+  const synchronousSet = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
+  const replication = view([standby("c", 1_000)], ["b", "c"]);
+  assert.deepEqual(desiredVoters(state({ synchronousSet, replication, promotableSites: ["a"] })).voters, [
+    "b",
+    "c",
+  ]);
+});
+
 test("an impaired standby is synchronous only if commits would otherwise block or become asynchronous", () => {
   const synchronousSet = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
   const both = view([standby("b", 1_000), standby("c", 1_000)], ["b", "c"]);

@@ -129,10 +129,7 @@ export function desiredVoters({
     (site) => isProgressing(site) && acknowledgesCommits(replication, site),
   );
   if (receiving.length >= acknowledgements)
-    return {
-      voters: keptVoters.filter((site) => receiving.includes(site) || healthyEligible.includes(site)),
-      acknowledgements,
-    };
+    return { voters: keptVoters.filter(isProgressing), acknowledgements };
   // The current voters are not eligible if the regions have only just begun to be enforced.
   const replacesVoters = regions !== undefined && keptVoters.length < acknowledgements;
   return { voters: replacesVoters ? eligible(standbySites) : keptVoters, acknowledgements };

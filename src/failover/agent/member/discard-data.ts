@@ -82,7 +82,7 @@ export async function withdrawMember(
     ? `${spec.name} is still recorded as a synchronous standby`
     : discardRefusal(state());
   if (refusal === null) return null;
-  withdrawals.recordRefusal(workflowId, refusal);
+  if (isSynchronous()) withdrawals.recordRefusal(workflowId, refusal);
   member.start();
   return refusal;
 }

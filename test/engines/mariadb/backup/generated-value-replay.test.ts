@@ -198,6 +198,8 @@ test("columns that use no setting are not reported, whatever their type", async 
     "text COMPRESSED AS (repeat(j, 20))",
     "decimal(12, 2) AS (id * 1.19)",
     "float AS (sqrt(id))",
+    "int AS (weekofyear(created))",
+    "time AS (sec_to_time(id))",
     "text AS (concat_ws(' ', upper(trim(j)), substring(j, 2), length(j), sha1(j), ceil(power(id, 2)), instr(j, 'a'), bin(id)))",
     "int AS (case when id in (1, 2) and not (id > 1) then datediff(created, created) else day(created) div (id + 1) end)",
     "bit(3) AS (id % 2)",

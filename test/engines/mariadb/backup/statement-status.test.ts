@@ -162,7 +162,7 @@ test("a write to a stored column that uses a setting is reported until a base ba
     server.sql(`INSERT INTO ${table} (n) VALUES (1)`),
   );
   await driver.archiveSpool(task);
-  assert.match((await forecast()) ?? "", /`shop`.`größe, netto`/);
+  assert.ok(isReported(await rig.records("written")), "without the source, the table may be at risk");
 
   await using archiver = await startNextArchiver(task);
   const afterBatch = async (...statements: string[]) => {
@@ -170,6 +170,7 @@ test("a write to a stored column that uses a setting is reported until a base ba
     await archiver.archiveBatch();
     return await forecast();
   };
+  assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (4)`)) ?? "", /`shop`.`größe, netto`/);
   assert.notEqual(await afterBatch(order(2)), null);
   await rig.take(server, "written");
   const dated = (d: string) => `INSERT INTO shop.dated (d, other) VALUES ('${d}', '0000-00-00')`;

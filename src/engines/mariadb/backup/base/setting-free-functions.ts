@@ -12,17 +12,22 @@ const SETTING_FREE = new Set(
   HEX UNHEX TO_BASE64 FROM_BASE64 MD5 SHA SHA2 CRC32 CRC32C INET_ATON INET_NTOA INET6_ATON INET6_NTOA IS_IPV4 IS_IPV6
   DATE TIME TIMESTAMP YEAR QUARTER MONTH DAYOFMONTH DAYOFWEEK DAYOFYEAR WEEKDAY YEARWEEK HOUR MINUTE SECOND MICROSECOND EXTRACT LAST_DAY
   TO_DAYS TO_SECONDS FROM_DAYS MAKEDATE MAKETIME ADDTIME SUBTIME TIMEDIFF TIMESTAMPDIFF TIME_TO_SEC SEC_TO_TIME PERIOD_ADD PERIOD_DIFF
-  UNIX_TIMESTAMP FROM_UNIXTIME CONVERT_TZ POINT LINESTRING POLYGON COLUMN_GET EXTRACTVALUE`.split(/\s+/),
+  UNIX_TIMESTAMP FROM_UNIXTIME CONVERT_TZ POINT LINESTRING POLYGON MULTIPOINT SRID
+  COLUMN_GET COLUMN_JSON EXTRACTVALUE UPDATEXML COMPRESS UNCOMPRESS UNCOMPRESSED_LENGTH IS_IPV4_MAPPED IS_IPV4_COMPAT`.split(
+    /\s+/,
+  ),
 );
 /** JSON_SCHEMA_VALID matches regular expressions. */
-const SETTING_FREE_FAMILY = /^(?:JSON_(?!SCHEMA)|ST_)/;
+const SETTING_FREE_FAMILY = /^(?:JSON_(?!SCHEMA)|ST_|MBR)/;
+/** WEEKOFYEAR() is printed in this form too. */
+const WEEK_WITH_MODE = /\bWEEK\((?=`[^`]+`,\d\))/g;
 
 /**
  * Whether the expression itself has a division (div_precision_increment), a regular expression (default_regex_flags), a week
- * (default_week_format) or a function that is not listed, such as DATE_FORMAT() or PASSWORD().
+ * without a mode (default_week_format) or a function that is not listed, such as DATE_FORMAT() or PASSWORD().
  */
 export const readsSettingDirectly = (expression: string): boolean =>
-  sqlTokens(expression.toUpperCase()).some((token, index, tokens) => {
+  sqlTokens(expression.toUpperCase().replaceAll(WEEK_WITH_MODE, "YEARWEEK(")).some((token, index, tokens) => {
     const next = tokens[index + 1];
     if (token === "/" || token === "REGEXP" || (token === "WEEK" && next === "FROM")) return true;
     return (

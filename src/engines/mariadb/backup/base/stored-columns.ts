@@ -56,9 +56,11 @@ function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Sour
   );
   const isDate = column.type.startsWith("date");
   const temporalWords = tokens.filter((token) => TEMPORAL_WORD.test(token));
-  const hasOnlyTimes = tokens.every((token) => (columns.get(token)?.type ?? "time") === "time");
+  const sourceTypes = tokens.flatMap((token) => columns.get(token)?.type ?? []);
   const isDuration = (word: string) =>
-    word === "SEC_TO_TIME" || (hasOnlyTimes && DURATION_FUNCTION.test(word));
+    word === "SEC_TO_TIME"
+      ? sourceTypes.every((type) => type.endsWith("int"))
+      : DURATION_FUNCTION.test(word) && sourceTypes.every((type) => type === "time");
   const isTemporal = isDate || !temporalWords.every(isDuration);
   const calls: string[] = [];
   const sources = tokens.flatMap((token, index) => {
@@ -82,6 +84,7 @@ function dependenceOf(column: GeneratedColumn, columns: ReadonlyMap<string, Sour
       mayDependOnZone(column, []) ||
       sources.some(({ usesSetting, isConverted }) => usesSetting || isConverted) ||
       (isTemporal && sources.length > 0 && dateSources.length === 0) || // a date that is made from numbers
+      (sourceTypes.includes("time") && dateSources.length > 0) || // a TIME is compared on the current date
       (tokens.includes("CONVERT_TZ") && tokens.includes("'SYSTEM'")) ||
       readsSettingDirectly(column.expression),
     dateSources,

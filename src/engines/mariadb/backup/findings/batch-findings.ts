@@ -36,7 +36,7 @@ async function examineWrites(
   watch: TableWatch,
   storedTables: StoredTableList,
   signal: AbortSignal,
-): Promise<GeneratedWrite> {
+): Promise<GeneratedWrite & Pick<BackupRecord, "lastStatement">> {
   const before = storedTables.last();
   const after = await storedTables.refresh(watch.hasRedefinitions());
   const isUnchanged = before !== null && !watch.hasRedefinitions();
@@ -46,6 +46,8 @@ async function examineWrites(
     (table) => writeRisksOf(table, watch, before, after),
   );
   if (write === null) return {};
+  // Without the list, the table may be harmless. The scheduler clears this kind of finding with a base backup.
+  if (after === null) return { lastStatement: write.position };
   return { lastGeneratedWrite: write.position, generatedTable: quoteNamedTable(write.table) };
 }
 
@@ -94,11 +96,19 @@ export async function examineBatch(
   }
   if (examined !== undefined && watch.hasUnexpectedTable()) lastStatement = Math.max(lastStatement, to - 1);
   lastStatement = Math.max(lastStatement, await lastAffectedStatement(tables, source, signal));
+  const { lastStatement: lastUnjudged = 0, ...write } = await examineWrites(
+    directory,
+    unexamined,
+    watch,
+    storedTables,
+    signal,
+  );
+  lastStatement = Math.max(lastStatement, lastUnjudged);
   return {
     ...(lastStatement > from ? { lastStatement } : {}),
     ...(lastTimeZoneStatement > from ? { lastTimeZoneStatement } : {}),
     ...watch.passOn(),
     ...keptWrite(examined ?? {}, from),
-    ...(await examineWrites(directory, unexamined, watch, storedTables, signal)),
+    ...write,
   };
 }

@@ -74,7 +74,12 @@ test("maintenance that can hide nothing is not reported", () => {
 test("a table at risk is unexpected unless the previous record or the batch's DDL has it", () => {
   const listed = [{ database: "shop", table: "t", ...DIVIDING }];
   const none = watchTables({}, []).passOn();
-  for (const previous of [{}, none, watchTables({}, null).passOn()])
+  for (const previous of [
+    {},
+    none,
+    watchTables({}, null).passOn(),
+    watchTables({ storedTables: "any" }, null).passOn(),
+  ])
     assert.ok(watchTables(previous, listed).hasUnexpectedTable());
   assert.ok(!watchTables(watchTables({}, listed).passOn(), listed).hasUnexpectedTable());
   const watch = watchTables(none, listed);

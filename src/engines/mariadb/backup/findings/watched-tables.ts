@@ -145,7 +145,7 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
       const examinedTables = formatKeys(new Set([...examined, ...kept(examinedEarlier)]));
       const stored = new Set([...listedKeys, ...added, ...kept(inherited)]);
       return {
-        storedTables: stored.has(UNLISTED_TABLES) ? UNLISTED_TABLES : formatKeys(stored),
+        storedTables: listed === null && isUnknown ? UNLISTED_TABLES : formatKeys(stored),
         ...(examinedTables === NONE ? {} : { examinedTables }),
       };
     },
