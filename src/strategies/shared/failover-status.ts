@@ -150,6 +150,7 @@ function hasCurrentData(
     return siteRecovery === undefined ? "unknown" : certaintyOf(siteRecovery.role === "primary");
   // The site is never promoted or synchronous, so it protects nothing.
   if (!isPromotable(siteOf(plan, site)) || siteRecovery?.applyDelayMs !== undefined) return "no";
+  if (siteRecovery?.unpromotable === true) return "no";
   if (siteRecovery?.logIncomplete === true || siteRecovery?.logShortened === true) return "no";
   if (isCold) return "yes"; // only the repository knows if a backup exists
   if (primaryRecovery?.role !== "primary") {

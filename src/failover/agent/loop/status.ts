@@ -143,6 +143,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       role: state.member.role,
       sealedEpoch: metadata.sealedEpoch,
       logEpoch: state.member.logHistory.at(-1)?.branch ?? null,
+      ...(state.member.promotionLimit === "unpromotable" ? { unpromotable: true } : {}),
       ...(state.member.isLogIncomplete === true ? { logIncomplete: true } : {}),
       ...(isKnownReverted(state) ? { logReverted: true } : {}),
       ...(isKnownShortened(state) ? { logShortened: true } : {}),

@@ -38,6 +38,9 @@ export function discardRefusal({ site, view, member }: FailoverState): string | 
   const synchronousSet = view?.opened?.value;
   if (epochRecord === undefined || synchronousSet === undefined)
     return "the primary is not known from the consensus store yet";
+  // A chosen primary has every acknowledged write, and may be waiting for a standby that only a reseed can repair.
+  const isLeftBehind = epochRecord.primary !== site && member.followedEpoch !== epochRecord.epoch;
+  if (epochRecord.phase === "named" && isLeftBehind) return null;
   if (epochRecord.phase !== "opened" || epochRecord.primary === null) return "a failover is in progress";
   return reseedRefusal(site, member.role === "primary" ? site : epochRecord.primary, synchronousSet);
 }
@@ -71,7 +74,10 @@ export async function withdrawMember(
   // From here on the member has no source, even if this agent crashes.
   await metadataFile.update(() => ({ following: null, attached: null }));
   await member.stop(STOP_GRACE_MS);
-  const isSynchronous = () => state().view?.opened?.value.standbys.includes(spec.name) ?? true;
+  // While a chosen primary waits for standbys, the recorded set is that of the previous epoch.
+  const isSynchronous = () =>
+    state().view?.epoch?.value.phase !== "named" &&
+    (state().view?.opened?.value.standbys.includes(spec.name) ?? true);
   await waitUntil(() => !isSynchronous(), {
     clock,
     intervalMs: POLL_MS,
@@ -102,7 +108,7 @@ export function withdrawalAttempts(): WithdrawalAttempts {
     },
     finalRefusalOf: (workflowId) =>
       last.workflowId === workflowId && last.count >= WITHDRAWALS_MAX
-        ? `${last.reason}; the site keeps its data, because it cannot leave while too few other standbys confirm commits. Repair another standby first or, if none can replicate, set strategy.whenReplicaLost: continue in the plan until this one is reinitialised`
+        ? `${last.reason}; the site keeps its data, because it cannot leave while too few other standbys confirm commits. Remove the cause that 'outlast status' shows for one of them first (docs/how-to/failover.md#reinitialise-a-standby)`
         : null,
   };
 }

@@ -89,6 +89,51 @@ test("a standby that cannot leave the synchronous set keeps its data, and is sto
   for (let attempt = 0; attempt < 10; attempt += 1)
     await assert.rejects(site.reinitialise("1-x"), /still recorded/);
   assert.deepEqual(site.done, Array(6).fill("start"));
-  assert.match(withdrawals.finalRefusalOf("1-x") ?? "", /keeps its data.*Repair another standby/);
+  assert.match(withdrawals.finalRefusalOf("1-x") ?? "", /keeps its data.*Remove the cause/);
   assert.equal(withdrawals.finalRefusalOf("1-y"), null);
+});
+
+test("a standby that keeps a chosen primary waiting is set aside, although the last epoch's set has it", async () => {
+  const siteAt = (phase: string, followedEpoch: number) => {
+    const view = {
+      epoch: { value: { epoch: 2, phase, primary: "a" } },
+      opened: { value: { standbys: ["b"], acknowledgements: 1 } },
+    };
+    return standby(
+      () => assert.fail("cloned over the data"),
+      {},
+      { state: () => ({ site: "b", member: { role: "standby", followedEpoch }, view }) },
+    );
+  };
+  const site = siteAt("named", 1);
+  await site.reinitialise("1-x");
+  assert.deepEqual(site.done, ["set aside", "start"]);
+  for (const refused of [siteAt("sealing", 1), siteAt("named", 2)])
+    await assert.rejects(refused.reinitialise("1-x"), /failover is in progress/);
+});
+
+test("a standby that leaves the synchronous set at the second attempt still keeps its data during the clone", async () => {
+  let [nowMs, standbys, followedEpoch]: [number, string[], number | null] = [0, ["b", "c"], 1];
+  const site = standby(
+    async () => {},
+    {},
+    {
+      state: () => ({
+        site: "b",
+        member: { role: "standby", followedEpoch },
+        view: {
+          epoch: { value: { epoch: 1, phase: "opened", primary: "a" } },
+          opened: { value: { standbys, acknowledgements: 1 } },
+        },
+      }),
+      clock: {
+        nowMs: () => nowMs,
+        sleep: async (ms: number, signal: AbortSignal) =>
+          standbys.length > 1 ? void (nowMs += ms) : await systemClock.sleep(ms, signal),
+      },
+    },
+  );
+  await assert.rejects(site.reinitialise("1-x"), /still recorded/);
+  [standbys, followedEpoch] = [["c"], null];
+  assert.match(await site.reinitialise("1-x"), /kept until the clone was complete/);
 });

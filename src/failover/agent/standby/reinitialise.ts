@@ -50,6 +50,10 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
   let lastRun: { readonly workflowId: string; readonly result: ReinitialiseResult } | null = null;
   const currentEpochRecord = () => state().view?.epoch?.value;
 
+  /** The attempt that last found a plain standby. A failed withdrawal restarts it without a source, so a retry cannot tell. */
+  let lastPlain: string | null = null;
+  const plainKeyOf = (workflowId: string) => `${workflowId} ${currentEpochRecord()?.epoch}`;
+
   async function mayBeUnique(): Promise<boolean> {
     if (!(await member.hasData())) return false;
     await waitUntil(() => state().member.role !== "down", {
@@ -91,7 +95,9 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
     async reinitialise(workflowId) {
       if (lastRun?.workflowId === workflowId || metadataFile.current().emptiedFor === workflowId)
         return "the request has already been handled";
-      const isUnique = await mayBeUnique();
+      const isStillPlain = lastPlain === plainKeyOf(workflowId) && state().member.hasDiverged !== true;
+      const isUnique = !isStillPlain && (await mayBeUnique());
+      lastPlain = isUnique ? null : plainKeyOf(workflowId);
       const refusal = await withdrawMember(workflowId, options);
       if (refusal !== null) return requests.notYet(refusal);
       try {

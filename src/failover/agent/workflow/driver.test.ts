@@ -35,6 +35,7 @@ interface Scenario {
   readonly whenReplicaLost?: string;
   readonly named?: string;
   readonly candidateSites?: readonly string[];
+  readonly unpromotable?: readonly string[];
   readonly isReplaying?: boolean;
   readonly minutes?: number;
   readonly running?: readonly string[];
@@ -99,6 +100,7 @@ async function drive({
     assessLoss: (): Promise<typeof LOSS> => assessLoss(shared.clock.sleep),
     isResponding: async (site: string) => running.includes(site),
     respondingSites: async () => running,
+    unpromotableSites: async () => more.unpromotable ?? [],
     replicationObstacle: async () => null,
     isAnySiteReplaying: async () => more.isReplaying ?? false,
   };
@@ -158,6 +160,11 @@ test("a failover ends with the reason if no standby is left for the new primary,
     (await drive({ named: "london", acceptedLoss: ACCEPTED, running })).workflow.endedBecause;
   assert.match((await endOf(["london"])) ?? "", /^london was promoted, but refuses clients/);
   assert.equal(await endOf(["london", "rome"]), null);
+});
+
+test("a failover ends if the only standby has stopped replaying, so that it can be reinitialised", async () => {
+  const { workflow } = await drive({ named: "london", running: ["london", "rome"], unpromotable: ["rome"] });
+  assert.match(workflow.endedBecause ?? "", /refuses clients.*outlast reinitialise/);
 });
 
 test("a slow step is not ended while the old primary may still seal, or if the new one needs no standby", async () => {

@@ -13,6 +13,8 @@ export interface LostSitesContext {
   readonly decisions: Pick<DecisionLoop, "state">;
   /** The data sites whose agents respond, including this one. */
   readonly respondingSites: () => Promise<readonly string[]>;
+  /** The sites that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
+  readonly unpromotableSites: () => Promise<readonly string[]>;
   /** Whether some site has a backlog to replay before it can seal, and is making progress. */
   readonly isAnySiteReplaying: () => Promise<boolean>;
   /** Returns null if no estimate is possible now. */
@@ -50,6 +52,15 @@ export function lostSitesCheck(
           waitMs: CONFIRM_MS,
         };
       if (await context.isAnySiteReplaying()) return null;
+      const broken = await context.unpromotableSites();
+      if (
+        whenReplicaLostNow(state) === "block" &&
+        standbys.filter((name) => !broken.includes(name)).length < acknowledgements
+      )
+        return {
+          reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it. Repair one as 'outlast status' describes, for example with 'outlast reinitialise', and ${primary} starts serving by itself`,
+          waitMs: CONFIRM_MS,
+        };
       return {
         reason: `${primary} was chosen as the primary, but has not begun to serve for ${PROMOTION_WAIT_MS / 60_000} minutes. Fix the cause that 'outlast status' shows, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`,
         waitMs: PROMOTION_WAIT_MS,

@@ -90,6 +90,8 @@ export function reinitialiseStepPerformers({
         if (reason !== null) return { refused: reason };
         if (actions.clonesBesideData)
           return proof("the old data is kept until the clone is complete, if there is space for both");
+        if (decisions.state().view?.epoch?.value.phase !== "opened")
+          return { refused: "a failover is in progress" };
         actions.offer({ do: "empty", flow: workflow.id });
         return await until(() => {
           const refused = actions.finalRefusalOf(workflow.id);

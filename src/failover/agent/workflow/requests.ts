@@ -13,6 +13,7 @@ import {
   type WorkflowStep,
 } from "../../state-machine/workflows/steps.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
+import { promotableSites } from "../../state-machine/promotable.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
@@ -97,6 +98,14 @@ export function buildWorkflowRequest(
   }
   if (body.kind === "pause" || body.kind === "resume")
     return { kind: body.kind, from: primary ?? site, to: null, coordinator: site };
+  // The site itself decides whether it is a standby that keeps the chosen primary waiting (../member/discard-data.ts).
+  if (
+    body.kind === "reinitialise" &&
+    epochRecord.phase === "named" &&
+    body.site !== undefined &&
+    body.site !== primary
+  )
+    return { kind: "reinitialise", from: body.site, to: null, coordinator: body.site };
   if ((epochRecord.phase !== "opened" && !isAwaitingSeals) || primary === null)
     return { refused: "there is no primary: a failover is in progress" };
   const from = body.site ?? primary;
@@ -217,6 +226,11 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       const request: WorkflowRequest = policy.completeWorkflow?.(builtRequest) ?? builtRequest;
       const healthyRefusal = request.kind === "failover" ? healthyPrimaryRefusal(state, clock.nowMs()) : null;
       if (healthyRefusal !== null && body.reason === undefined) return { refused: healthyRefusal };
+      const others = candidates.filter((name) => name !== request.from);
+      if (healthyRefusal !== null && others.length > 0 && promotableSites(others, view).length === 0)
+        return {
+          refused: `${request.from} is serving, and no other site can be promoted: repair one first, as 'outlast status' describes`,
+        };
       const id = newWorkflowId(view.epoch?.value.epoch ?? 0);
       const newRecord: WorkflowRecord = {
         ...newWorkflow(id, request, body.by, body.reason ?? null, body.allowDataLoss),

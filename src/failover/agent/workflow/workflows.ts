@@ -262,6 +262,12 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           site,
           ...(await statuses()).flatMap(({ peer, status }) => (typeof status === "string" ? [] : peer.name)),
         ],
+        unpromotableSites: async () => [
+          ...(decisions.state().member.promotionLimit === "unpromotable" ? [site] : []),
+          ...(await statuses()).flatMap(({ peer, status }) =>
+            typeof status !== "string" && status.recovery?.unpromotable === true ? peer.name : [],
+          ),
+        ],
         switchoverDelayReason,
         catchUpRefusal,
         replicationObstacle,

@@ -3,6 +3,7 @@
 import { readlink } from "node:fs/promises";
 import { join } from "node:path";
 import { listDirectory } from "../../../../src/platform/runtime/files/files.ts";
+import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { type RigSiteName, RIG_SITES } from "../../../support/rig/sites.ts";
@@ -64,6 +65,10 @@ async function ownWrites(agents: RigAgents) {
   return { other, next: (await agents.untilHealthy(90_000)).primary, rows: await everywhere() };
 }
 
+const statusText = async () =>
+  (await runCommand(outlastCommand("status", "-f", join(directory, "plan.yaml")), { timeoutMs: 30_000 }))
+    .stdout;
+
 /** An update of a row that only the primary has stops the replay on every replica. */
 async function stoppedReplicas(agents: RigAgents) {
   const { primary } = await agents.untilHealthy(60_000);
@@ -72,19 +77,51 @@ async function stoppedReplicas(agents: RigAgents) {
     const { code, stdout, stderr } = await agents.runCli(null, "reinitialise", site, "--reason", "a test");
     return { code, output: stdout + stderr };
   };
-  await administer(primary, "SET sql_log_bin = 0", "INSERT INTO shop.notes VALUES (70)");
-  await administer(primary, "UPDATE shop.notes SET id = 71 WHERE id = 70");
-  for (const site of standbys) await problemAt(agents, site, "REPLICATION_STOPPED");
+  async function stopReplay(id: number) {
+    // A replica that joins the synchronous set reconnects, which clears its error for a moment.
+    await until("both replicas confirm commits", 60_000, async () => {
+      const streams =
+        "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump' AND USER LIKE 'replica-%'";
+      return Number(await administer(primary, streams)) === 2 ? true : null;
+    });
+    await administer(primary, "SET sql_log_bin = 0", `INSERT INTO shop.notes VALUES (${id})`);
+    await administer(primary, `UPDATE shop.notes SET id = -id WHERE id = ${id}`);
+    for (const site of standbys) await problemAt(agents, site, "REPLICATION_STOPPED");
+  }
+  await stopReplay(70);
   await administer(standbys[1], "STOP SLAVE IO_THREAD");
   const alone = await reinitialiseOne(standbys[0]);
   await administer(standbys[1], "START SLAVE IO_THREAD");
-  const attempts = [await reinitialiseOne(standbys[0])];
-  await until("the other replica is no longer needed", 60_000, async () => {
-    const attempt = await reinitialiseOne(standbys[1]);
-    return attempt.code === 4 ? null : attempts.push(attempt);
+  const attempts: (typeof alone)[] = [];
+  // The only synchronous standby is refused until the other one has been reinitialised.
+  const pending = new Set(standbys);
+  await until("both replicas are reinitialised", 120_000, async () => {
+    for (const site of pending) {
+      const attempt = await reinitialiseOne(site);
+      if (attempt.output.includes("would be left")) continue;
+      attempts.push(attempt);
+      pending.delete(site);
+    }
+    return pending.size === 0 ? true : null;
   });
   await agents.untilHealthy(60_000);
-  return { alone, attempts };
+
+  // After a crash, the same primary is chosen again and waits for a standby.
+  await stopReplay(80);
+  await until("the status tolerates no further loss", 30_000, async () =>
+    /tolerates the loss of 0 more/.exec(await statusText()),
+  );
+  const { code, stdout, stderr } = await agents.runCli(null, "failover", "--reason", "a test");
+  process.kill(await serverPidOf(primary), "SIGKILL");
+  await until("the primary waits for a standby", 60_000, async () =>
+    /step 'protect'/.exec(await statusText()),
+  );
+  for (const site of standbys) attempts.push(await reinitialiseOne(site));
+  await agents.untilHealthy(60_000);
+  const rows = await Promise.all(
+    RIG_SITES.map((site) => administer(site, "SELECT SUM(id) FROM shop.notes WHERE id < 0")),
+  );
+  return { alone, attempts, failover: { code, output: stdout + stderr }, rows };
 }
 
 /** The PID file has the ID in the site's own namespace, so the server is found by its working directory. */

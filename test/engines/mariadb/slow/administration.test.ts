@@ -12,7 +12,12 @@ interface Results {
   readonly globalLock: { readonly before: unknown; readonly after: unknown };
   readonly reinitialise: { readonly failed: Attempt; readonly repeated: Attempt };
   readonly ownWrites: { readonly other: string; readonly next: string; readonly rows: readonly string[] };
-  readonly stoppedReplicas: { readonly alone: Attempt; readonly attempts: readonly Attempt[] };
+  readonly stoppedReplicas: {
+    readonly alone: Attempt;
+    readonly failover: Attempt;
+    readonly attempts: readonly Attempt[];
+    readonly rows: readonly unknown[];
+  };
   readonly cancelledCommit: { readonly waited: boolean; readonly forced: number; readonly output: string };
 }
 
@@ -44,8 +49,15 @@ describe("administration of a MariaDB cluster", () => {
     assert.deepEqual([next, rows], [other, ["1", "1", "1"]]);
   });
 
-  test("if every replica has stopped replaying, each can be reinitialised", () => {
+  test("if every replica has stopped replaying, each can be reinitialised, also after the primary has crashed", () => {
+    assert.deepEqual(results.stoppedReplicas.rows.map(Number), [-150, -150, -150]);
     for (const { code, output } of results.stoppedReplicas.attempts) assert.equal(code, 0, output);
+  });
+
+  test("a failover does not stop a serving primary if no other site can be promoted", () => {
+    const { code, output } = results.stoppedReplicas.failover;
+    assert.equal(code, 4, output);
+    assert.match(output, /no other site can be promoted/);
   });
 
   test("a reinitialise ends with the reason if no other replica confirms commits", () => {
