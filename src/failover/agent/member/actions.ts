@@ -142,7 +142,25 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     },
   });
 
-  const reinitialiser = startReinitialiser({ ...options, withdrawals, requests, replace: attacher.replace });
+  const reinitialiser = startReinitialiser({
+    ...options,
+    withdrawals,
+    requests,
+    replace: attacher.replace,
+    isPromoted,
+  });
+
+  async function isPromoted(site: string, epoch: number): Promise<boolean> {
+    const source = spec.members.find(({ name }) => name === site);
+    if (source === undefined) return false;
+    const view = await attacher
+      .observeSource({ name: site, address: source.address })
+      .catch((cause: unknown) => {
+        if (cause instanceof OutlastError) return null;
+        throw cause;
+      });
+    return view?.inRecovery === false && view.epochs.at(-1)?.epoch === epoch;
+  }
 
   /** Predicts the synchronous set if this site is promoted: the other candidates, except the old primary. */
   function predictSynchronousSet(): SyncStandbyConfig {

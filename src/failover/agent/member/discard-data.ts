@@ -38,11 +38,15 @@ export function discardRefusal({ site, view, member }: FailoverState): string | 
   const synchronousSet = view?.opened?.value;
   if (epochRecord === undefined || synchronousSet === undefined)
     return "the primary is not known from the consensus store yet";
-  // A chosen primary has every acknowledged write, and may be waiting for a standby that only a reseed can repair.
-  const isLeftBehind = epochRecord.primary !== site && member.followedEpoch !== epochRecord.epoch;
-  if (epochRecord.phase === "named" && isLeftBehind) return null;
   if (epochRecord.phase !== "opened" || epochRecord.primary === null) return "a failover is in progress";
   return reseedRefusal(site, member.role === "primary" ? site : epochRecord.primary, synchronousSet);
+}
+
+/** Like `discardRefusal`, but it allows a standby that has not followed a chosen primary, which may be waiting for it to be repaired. */
+export function reinitialiseRefusal(state: FailoverState): string | null {
+  const { phase, primary, epoch } = state.view?.epoch?.value ?? {};
+  const isLeftBehind = phase === "named" && primary !== state.site && state.member.followedEpoch !== epoch;
+  return isLeftBehind ? null : discardRefusal(state);
 }
 
 /**
@@ -66,10 +70,11 @@ export async function clearDataDirectory(
 export async function withdrawMember(
   workflowId: string,
   options: DiscardDataOptions,
+  refusalOf = discardRefusal,
 ): Promise<string | null> {
   const { spec, member, metadataFile, state, withdrawals, clock, signal } = options;
   // An attempt may have been queued before the workflow ended.
-  const initialRefusal = withdrawals.finalRefusalOf(workflowId) ?? discardRefusal(state());
+  const initialRefusal = withdrawals.finalRefusalOf(workflowId) ?? refusalOf(state());
   if (initialRefusal !== null) return initialRefusal;
   // From here on the member has no source, even if this agent crashes.
   await metadataFile.update(() => ({ following: null, attached: null }));
@@ -86,7 +91,7 @@ export async function withdrawMember(
   });
   const refusal = isSynchronous()
     ? `${spec.name} is still recorded as a synchronous standby`
-    : discardRefusal(state());
+    : refusalOf(state());
   if (refusal === null) return null;
   if (isSynchronous()) withdrawals.recordRefusal(workflowId, refusal);
   member.start();

@@ -37,6 +37,7 @@ function standby(
     },
     state,
     withdrawals: withdrawalAttempts(),
+    isPromoted: async () => true,
     requests: { notYet: (what) => assert.fail(what) },
     replace: (_primary, _epoch, cancel) =>
       replace(cancel, () => void (epoch = { ...epoch, epoch: 2, phase: "sealing" })),
@@ -94,7 +95,7 @@ test("a standby that cannot leave the synchronous set keeps its data, and is sto
 });
 
 test("a standby that keeps a chosen primary waiting is set aside, although the last epoch's set has it", async () => {
-  const siteAt = (phase: string, followedEpoch: number) => {
+  const siteAt = (phase: string, followedEpoch: number, answers = [true, true]) => {
     const view = {
       epoch: { value: { epoch: 2, phase, primary: "a" } },
       opened: { value: { standbys: ["b"], acknowledgements: 1 } },
@@ -102,12 +103,23 @@ test("a standby that keeps a chosen primary waiting is set aside, although the l
     return standby(
       () => assert.fail("cloned over the data"),
       {},
-      { state: () => ({ site: "b", member: { role: "standby", followedEpoch }, view }) },
+      {
+        isPromoted: async () => answers.shift(),
+        state: () => ({ site: "b", member: { role: "standby", followedEpoch }, view }),
+      },
     );
   };
   const site = siteAt("named", 1);
   await site.reinitialise("1-x");
   assert.deepEqual(site.done, ["set aside", "start"]);
+  for (const [answers, done] of [
+    [[false], []],
+    [[true, false], ["start"]],
+  ] as const) {
+    const kept = siteAt("named", 1, [...answers]);
+    await assert.rejects(kept.reinitialise("1-x"), /does not answer as its promoted primary/);
+    assert.deepEqual(kept.done, done);
+  }
   for (const refused of [siteAt("sealing", 1), siteAt("named", 2)])
     await assert.rejects(refused.reinitialise("1-x"), /failover is in progress/);
 });

@@ -6,7 +6,7 @@
 //                                  └► any other failure ──► start on the old data again
 //
 // Nothing is recorded until the old data is gone, so after a crash the site starts on it and the workflow repeats the step.
-import { type Failure, OutlastError } from "../../../core/outcome.ts";
+import { definiteError, type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { EngineProcess } from "../../../engines/contracts/engine.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import {
@@ -14,6 +14,7 @@ import {
   discardRefusal,
   discardWithdrawnData,
   isPlainStandby,
+  reinitialiseRefusal,
   withdrawMember,
 } from "../member/discard-data.ts";
 import type { AgentMetadata } from "../member/metadata.ts";
@@ -24,6 +25,8 @@ export interface ReinitialiserOptions extends DiscardDataOptions {
   readonly engine: DiscardDataOptions["engine"] & Pick<EngineProcess, "dataSeries">;
   readonly requests: Pick<MemberRequests, "notYet">;
   readonly replace: StandbyAttacher["replace"];
+  /** Whether the site's database answers as the promoted primary of that epoch. */
+  readonly isPromoted: (site: string, epoch: number) => Promise<boolean>;
 }
 
 interface ReplacedData {
@@ -54,7 +57,7 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
   let lastPlain: string | null = null;
   const plainKeyOf = (workflowId: string) => `${workflowId} ${currentEpochRecord()?.epoch}`;
 
-  async function mayBeUnique(): Promise<boolean> {
+  async function mayBeUnique(workflowId: string): Promise<boolean> {
     if (!(await member.hasData())) return false;
     await waitUntil(() => state().member.role !== "down", {
       clock,
@@ -62,8 +65,39 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
       timeoutMs: RECONNECT_MS,
       signal,
     });
-    return !isPlainStandby(state());
+    const { role, hasDiverged } = state().member;
+    const isStillPlain = lastPlain === plainKeyOf(workflowId) && role !== "down" && hasDiverged !== true;
+    lastPlain = isStillPlain || isPlainStandby(state()) ? plainKeyOf(workflowId) : null;
+    return lastPlain === null;
   }
+
+  /** Only a promoted primary is known to have every acknowledged write. Otherwise the next failover may need this site's data. */
+  async function setAsideForChosenPrimary(
+    workflowId: string,
+    primary: string,
+    epoch: number,
+  ): Promise<string> {
+    async function requirePromoted(): Promise<void> {
+      if ((await options.isPromoted(primary, epoch)) && currentEpochRecord()?.epoch === epoch) return;
+      const what = `a failover is in progress, and ${primary} does not answer as its promoted primary`;
+      throw definiteError(
+        "NOT_YET",
+        4,
+        what,
+        `site ${primary}`,
+        "see 'outlast status', and try again once it does",
+      );
+    }
+    await requirePromoted();
+    const refusal = await withdrawMember(workflowId, options, reinitialiseRefusal);
+    if (refusal !== null) return requests.notYet(refusal);
+    using _restarted = restartOnExit();
+    await requirePromoted();
+    return await discardWithdrawnData(workflowId, true, options);
+  }
+  const restartOnExit = (): Disposable => ({
+    [Symbol.dispose]: () => void (signal.aborted || member.start()),
+  });
 
   /** Ends as soon as the epoch changes, because a failover may need the old data. */
   async function cloneBeside(): Promise<void> {
@@ -90,27 +124,32 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
     return "the old data was kept until the clone was complete";
   }
 
+  /** Records the result, so that a failure ends the workflow. */
+  async function recorded(workflowId: string, replace: () => Promise<string>): Promise<string> {
+    try {
+      const what = await replace();
+      lastRun = { workflowId, result: { what, attached: metadataFile.current().attached } };
+      return what;
+    } catch (cause) {
+      if (cause instanceof OutlastError && !signal.aborted)
+        lastRun = { workflowId, result: { failure: cause.failure } };
+      throw cause;
+    }
+  }
+
   return {
     reinitialiseResultOf: (workflowId) => (lastRun?.workflowId === workflowId ? lastRun.result : null),
     async reinitialise(workflowId) {
       if (lastRun?.workflowId === workflowId || metadataFile.current().emptiedFor === workflowId)
         return "the request has already been handled";
-      const isStillPlain = lastPlain === plainKeyOf(workflowId) && state().member.hasDiverged !== true;
-      const isUnique = !isStillPlain && (await mayBeUnique());
-      lastPlain = isUnique ? null : plainKeyOf(workflowId);
+      const { phase, primary = null, epoch = 0 } = currentEpochRecord() ?? {};
+      if (phase === "named" && primary !== null)
+        return await recorded(workflowId, () => setAsideForChosenPrimary(workflowId, primary, epoch));
+      const isUnique = await mayBeUnique(workflowId);
       const refusal = await withdrawMember(workflowId, options);
       if (refusal !== null) return requests.notYet(refusal);
-      try {
-        const what = await replaceWithdrawn(workflowId, isUnique);
-        lastRun = { workflowId, result: { what, attached: metadataFile.current().attached } };
-        return what;
-      } catch (cause) {
-        if (cause instanceof OutlastError && !signal.aborted)
-          lastRun = { workflowId, result: { failure: cause.failure } };
-        throw cause;
-      } finally {
-        if (!signal.aborted) member.start();
-      }
+      using _restarted = restartOnExit();
+      return await recorded(workflowId, () => replaceWithdrawn(workflowId, isUnique));
     },
   };
 }

@@ -24,9 +24,11 @@ test("a reinitialise that has removed the old data ends after three failed clone
       offer: () => assert.fail("the site clones itself"),
       reinitialiseResultOf: () => null,
       finalRefusalOf: () => null,
+      cloneProgress: () => null,
       failedClones: () => ({ count, last }),
     },
     decisions: { state: () => state },
+    clock: { nowMs: () => 0 },
     proof: (what) => assert.fail(what),
     async until(holds) {
       for (; count < 8; count += 1) assert.deepEqual([holds(state), holds(state)], [null, null]);
@@ -37,4 +39,26 @@ test("a reinitialise that has removed the old data ends after three failed clone
     JSON.stringify(await seed.perform(null, { id: "flow" } as WorkflowRecord)),
     /"refused":"the clone failed 3 times.*TOOL_FAILED: no progress; retry/,
   );
+});
+
+test("a reinitialise without data ends after a minute of a failover in which no clone runs", async () => {
+  const state = {
+    member: { role: "down" },
+    view: { epoch: { value: { phase: "sealing" } } },
+  } as FailoverState;
+  let nowMs = 0;
+  const { seed } = reinitialiseStepPerformers({
+    metadataFile: { current: () => ({ emptiedFor: "flow", attached: null }) },
+    actions: { reinitialiseResultOf: () => null, cloneProgress: () => (nowMs <= 100_000 ? {} : null) },
+    clock: { nowMs: () => nowMs },
+    async until(holds: (state: FailoverState) => unknown) {
+      while (holds(state) === null && nowMs < 600_000) nowMs += 1_000;
+      return holds(state);
+    },
+  } as unknown as Parameters<typeof reinitialiseStepPerformers>[0]);
+  assert.match(
+    JSON.stringify(await seed.perform(null, { id: "flow" } as WorkflowRecord)),
+    /no primary to clone/,
+  );
+  assert.equal(nowMs, 160_000);
 });

@@ -227,7 +227,12 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       const healthyRefusal = request.kind === "failover" ? healthyPrimaryRefusal(state, clock.nowMs()) : null;
       if (healthyRefusal !== null && body.reason === undefined) return { refused: healthyRefusal };
       const others = candidates.filter((name) => name !== request.from);
-      if (healthyRefusal !== null && others.length > 0 && promotableSites(others, view).length === 0)
+      if (
+        healthyRefusal !== null &&
+        policy.hasColdSites !== true &&
+        others.length > 0 &&
+        promotableSites(others, view).length === 0
+      )
         return {
           refused: `${request.from} is serving, and no other site can be promoted: repair one first, as 'outlast status' describes`,
         };

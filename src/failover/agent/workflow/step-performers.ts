@@ -30,6 +30,7 @@ export interface StepContext extends LostSitesContext {
     | "clonesBesideData"
     | "failedClones"
     | "finalRefusalOf"
+    | "cloneProgress"
   >;
   readonly decisions: DecisionLoop;
   readonly workflowStore: WorkflowStore;

@@ -72,6 +72,7 @@ export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" 
     | "clonesBesideData"
     | "failedClones"
     | "finalRefusalOf"
+    | "cloneProgress"
   >;
   readonly decisions: DecisionLoop;
   readonly storeClient: StoreClient;
