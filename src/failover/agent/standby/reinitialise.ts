@@ -6,7 +6,7 @@
 //                                  └► any other failure ──► start on the old data again
 //
 // Nothing is recorded until the old data is gone, so after a crash the site starts on it and the workflow repeats the step.
-import { definiteError, type Failure, OutlastError } from "../../../core/outcome.ts";
+import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { EngineProcess } from "../../../engines/contracts/engine.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import {
@@ -80,13 +80,8 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
     async function requirePromoted(): Promise<void> {
       if ((await options.isPromoted(primary, epoch)) && currentEpochRecord()?.epoch === epoch) return;
       const what = `a failover is in progress, and ${primary} does not answer as its promoted primary`;
-      throw definiteError(
-        "NOT_YET",
-        4,
-        what,
-        `site ${primary}`,
-        "see 'outlast status', and try again once it does",
-      );
+      const next = "see 'outlast status', and try again once it does";
+      throw new OutlastError({ code: "NOT_YET", definite: true, what, where: `site ${primary}`, next });
     }
     await requirePromoted();
     const refusal = await withdrawMember(workflowId, options, reinitialiseRefusal);
