@@ -1,6 +1,8 @@
 // Estimates what a requested failover would lose, from the agents' status alone, and names the state on which the estimate
 // rests. Pure. The agents repeat every check when the failover runs.
 import type { FailoverEstimate } from "../../core/api/failover-estimate.ts";
+import { dataSites, isPromotable, type Plan } from "../../core/plan/plan.ts";
+import { noPromotableSiteRefusal } from "../state-machine/promotable.ts";
 import { currentEpochOf, isEpochFresh, lastOpenedEpochAt } from "../status/current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "../status/site-response.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
@@ -41,8 +43,22 @@ export const lastOpenedEpoch = (responses: readonly SiteResponse[]): number =>
     ...responses.map(({ status }) => (status.kind === "known" ? lastOpenedEpochAt(status.value) : 0)),
   );
 
+/** A site that does not respond may be promotable. */
+function areOthersUnpromotable(
+  plan: Pick<Plan, "sites">,
+  responses: readonly SiteResponse[],
+  primary: string | null,
+): boolean {
+  const others = dataSites(plan).filter((site) => isPromotable(site) && site.name !== primary);
+  return (
+    others.length > 0 &&
+    others.every(({ name }) => agentStatusOf(responses, name)?.recovery?.unpromotable === true)
+  );
+}
+
 /** Previews a failover for which no site is declared lost. */
 export function previewFailover(
+  plan: Pick<Plan, "sites">,
   responses: readonly SiteResponse[],
   { rpo, failoverLoss, sites }: Pick<WorkloadStatus, "rpo" | "failoverLoss" | "sites">,
 ): LossPreview {
@@ -55,17 +71,20 @@ export function previewFailover(
         : `: bring ${silent.join(" or ")} back or, if that is impossible, add --lost ${silent.join(",")} and --reason`;
     return { refused: `no site can read the epoch from the consensus store${remedy}` };
   }
+  // The loss at a cold site is known only once it has restored a backup.
+  const hasColdSite = sites.some(({ role }) => role === "cold");
   if (isPrimaryServing(responses)) {
+    const { primary } = current.record;
+    if (primary !== null && !hasColdSite && areOthersUnpromotable(plan, responses, primary))
+      return { refused: noPromotableSiteRefusal(primary) };
     const loss = rpo.ms === null ? "an unknown span" : `up to ${Math.ceil(rpo.ms)} ms`;
     return {
-      expectedLoss: `${current.record.primary} is still serving, and a switchover would lose nothing; a failover would lose ${loss} of acknowledged writes (${rpo.basis})`,
+      expectedLoss: `${primary} is still serving, and a switchover would lose nothing; a failover would lose ${loss} of acknowledged writes (${rpo.basis})`,
       needsReason: true,
       needsLossAccepted: false,
     };
   }
   const estimates = recoveriesOf(responses).flatMap(({ loss }) => loss ?? []);
-  // The loss at a cold site is known only once it has restored a backup.
-  const hasColdSite = sites.some(({ role }) => role === "cold");
   const needsLossAccepted = !hasColdSite && estimates.length > 0 && !estimates.some(({ within }) => within);
   return {
     expectedLoss: failoverLoss ?? "unknown, because the agents have no estimate yet",

@@ -28,6 +28,9 @@ export const promotableSites = (
   view: Pick<ClusterView, "seals"> | null,
 ): string[] => candidates.filter((site) => view?.seals[site]?.value.unpromotable !== true);
 
+export const noPromotableSiteRefusal = (primary: string): string =>
+  `${primary} is serving, and no other site can be promoted: repair one first, as 'outlast status' describes`;
+
 interface LogEnd {
   readonly endPosition: number;
   readonly unpromotable?: boolean | undefined;

@@ -54,6 +54,7 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
   const preview = (responses: readonly SiteResponse[]) =>
     summary(
       previewFailover(
+        examplePostgresPlan(),
         responses,
         aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-01-01T00:00:00Z" }),
       ),
@@ -66,5 +67,11 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
   assert.match(preview(withoutParis(loss(false))), /^acceptance: 300 ms/);
   assert.match(preview(withoutParis(EXPIRED)), /^nothing: unknown/);
   assert.match(preview(withoutParis({})), /^reason: paris is still serving/);
+  const broken = { unpromotable: true } as const;
+  assert.match(
+    preview(withoutParis(broken)),
+    /^refused: paris is serving, and no other site can be promoted/,
+  );
+  assert.match(preview(withoutParis(broken).with(1, siteResponse("frankfurt"))), /^reason: /);
   assert.match(preview(withoutParis(NO_QUORUM)), /^refused: .* add --lost paris /);
 });

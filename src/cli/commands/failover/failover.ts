@@ -175,7 +175,7 @@ async function previewLoss(
 ): Promise<LossPreview> {
   const lost = lostSitesOf(options);
   if (lost === undefined)
-    return previewFailover(responses, aggregateStatus(plan, responses, { wall: clock.wall() }));
+    return previewFailover(plan, responses, aggregateStatus(plan, responses, { wall: clock.wall() }));
   const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
   const { what, needsLossAccepted = true } = await requestStoreRebuild(session, survivor, request);
   return { expectedLoss: what, needsReason: true, needsLossAccepted };

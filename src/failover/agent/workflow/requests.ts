@@ -13,7 +13,7 @@ import {
   type WorkflowStep,
 } from "../../state-machine/workflows/steps.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
-import { promotableSites } from "../../state-machine/promotable.ts";
+import { noPromotableSiteRefusal, promotableSites } from "../../state-machine/promotable.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
@@ -233,9 +233,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         others.length > 0 &&
         promotableSites(others, view).length === 0
       )
-        return {
-          refused: `${request.from} is serving, and no other site can be promoted: repair one first, as 'outlast status' describes`,
-        };
+        return { refused: noPromotableSiteRefusal(request.from) };
       const id = newWorkflowId(view.epoch?.value.epoch ?? 0);
       const newRecord: WorkflowRecord = {
         ...newWorkflow(id, request, body.by, body.reason ?? null, body.allowDataLoss),
