@@ -111,10 +111,17 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     const [problem] = await reported("GENERATED_VALUES_DIFFER aria keyless");
     assert.deepEqual([problem?.unverified, problem?.promotion], [true, undefined]);
     // An ordinary column keeps its values, so the table stays reported until it has been compared.
-    await sql(primary, "ALTER TABLE app.aria MODIFY s DECIMAL(30, 12)", "DROP TABLE app.keyless");
-    const [former] = await reported("GENERATED_VALUES_DIFFER aria");
+    await sql(
+      primary,
+      "ALTER TABLE app.aria MODIFY s DECIMAL(30, 12)",
+      "DROP TABLE app.keyless",
+      // No pass sees this column.
+      `CREATE TABLE app.brief (a INT PRIMARY KEY, s ${QUOTIENT} STORED) ENGINE = Aria`,
+      "ALTER TABLE app.brief MODIFY s DECIMAL(30, 12)",
+    );
+    const [former] = await reported("GENERATED_VALUES_DIFFER aria brief");
     assert.match(former?.remedy ?? "", /reinitialise.*outlast\.uncompared/);
-    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB");
+    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "ALTER TABLE app.brief ENGINE = InnoDB");
     await reported();
   });
 });

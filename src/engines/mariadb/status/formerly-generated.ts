@@ -1,21 +1,26 @@
 // Remembers the tables that the row comparison cannot cover and whose generated values may differ (uncompared-tables.ts), so that
-// they are still reported once their columns have been made ordinary ones. That keeps the values, different or not.
+// they are still reported once their columns have been made ordinary ones. That keeps the values, different or not. The binlog shows the
+// tables for which that happened before they were noticed (redefined-tables.ts).
 //
 // The list is a file in the data directory, so a clone replaces it together with the values that it describes.
 import { join } from "node:path";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import type { MariadbRow } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
+import { findRedefinedTables, type RedefinitionSearch } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
 
 const LIST_FILE = "outlast.uncompared";
 /** A line is one of these, followed by DATABASE.TABLE. */
 const [GENERATED, FORMER] = ["generated ", "former "];
+/** A single failure is normal while the server restarts or a binlog file expires. */
+const FAILED_SEARCHES_MAX = 3;
 
 export interface FormerlyGeneratedTables {
   /** Brings the file up to date. `atRisk` tables have just been seen to be at risk, and all rows of `compared` have been compared. `query` returns null if it fails. */
@@ -23,6 +28,8 @@ export interface FormerlyGeneratedTables {
     query: (text: string) => Promise<readonly MariadbRow[] | null>,
     found: { readonly atRisk?: readonly string[]; readonly compared?: string },
   ): Promise<void>;
+  /** Call it at the end of a pass. */
+  searchBinlog(search: RedefinitionSearch): Promise<void>;
   problems(): SiteProblem[];
 }
 
@@ -32,16 +39,22 @@ const namesWith = (prefix: string, text: string): string[] =>
   text.split("\n").flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
 
 export function formerlyGeneratedTables(
-  { name: site, memberDirectory }: Pick<MemberSpec, "name" | "memberDirectory">,
+  member: Pick<MemberSpec, "name" | "address" | "memberDirectory">,
   uncompared: Pick<UncomparedTables, "isListed" | "isAtRisk">,
 ): FormerlyGeneratedTables {
+  const { name: site, memberDirectory } = member;
   const file = join(mariadbLayout(memberDirectory).datadir, LIST_FILE);
   let former: readonly string[] = [];
   let failure: SiteProblem | null = null;
+  let searchFailure = { count: 0, cause: "" };
 
-  const rewrite: FormerlyGeneratedTables["update"] = async (query, { atRisk = [], compared }) => {
+  async function rewrite(
+    query: Parameters<FormerlyGeneratedTables["update"]>[0],
+    { atRisk = [], compared }: Parameters<FormerlyGeneratedTables["update"]>[1],
+    redefined: readonly string[] = [],
+  ): Promise<void> {
     const text = (await readText(file)) ?? "";
-    const [generated, changed] = [new Set(atRisk), new Set(namesWith(FORMER, text))];
+    const [generated, changed] = [new Set(atRisk), new Set([...namesWith(FORMER, text), ...redefined])];
     // A table that was dropped or renamed while it was at risk is forgotten, because it is found again under a new name.
     for (const name of namesWith(GENERATED, text))
       if (!uncompared.isListed() || uncompared.isAtRisk(name)) generated.add(name);
@@ -54,7 +67,7 @@ export function formerlyGeneratedTables(
     ];
     const updated = lines.map((line) => `${line}\n`).join("");
     if (updated !== text) await writeFileAtomic(file, updated);
-  };
+  }
 
   return {
     async update(query, found) {
@@ -67,15 +80,35 @@ export function formerlyGeneratedTables(
         failure = warningProblem("CHECK_FAILED", `cannot update ${file}: ${what}`, next);
       }
     },
+    async searchBinlog(search) {
+      try {
+        await findRedefinedTables(member, search, async (tables) => {
+          const names = tables.map(({ database, table }) => `${database}.${table}`);
+          const redefined = names.filter((name) => !uncompared.isAtRisk(name));
+          if (redefined.length > 0) await rewrite(search.query, {}, redefined);
+        });
+        searchFailure = { count: 0, cause: "" };
+      } catch (cause) {
+        if (!search.signal.aborted)
+          searchFailure = { count: searchFailure.count + 1, cause: errorMessage(cause) };
+      }
+    },
     problems() {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than the primary in tables that had stored generated columns and cannot be compared: ${listSomeNames(former)}`,
         `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
-      return [...(former.length > 0 ? [problem] : []), ...(failure === null ? [] : [failure])].map(
-        (each) => ({ ...each, unverified: true }),
+      const unsearched = warningProblem(
+        "CHECK_FAILED",
+        `${site} cannot search its binlog for changed generated columns: ${searchFailure.cause}`,
+        `fix that cause, or run 'outlast reinitialise ${site} --reason TEXT'`,
       );
+      return [
+        ...(former.length > 0 ? [problem] : []),
+        ...(failure === null ? [] : [failure]),
+        ...(searchFailure.count >= FAILED_SEARCHES_MAX ? [unsearched] : []),
+      ].map((each) => ({ ...each, unverified: true }));
     },
   };
 }

@@ -16,7 +16,6 @@ import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
-import { listStoredTables } from "../backup/base/stored-tables.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";
@@ -24,16 +23,17 @@ import {
   boundQuery,
   checksumQuery,
   columnsQuery,
-  COMPARED_TABLES_SQL,
   comparedTableOf,
   type ComparedTable,
   hasGeneratedColumns,
   invalidDateQuery,
   type RowRange,
   type TableName,
+  USER_TABLES_SQL,
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
 import { type FormerlyGeneratedTables, formerlyGeneratedTables } from "./formerly-generated.ts";
+import { readStoredTableList } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
@@ -185,15 +185,16 @@ async function compareRows(
     return range !== undefined && (hasGeneratedColumns(table) || !isGeneratedOnly(range));
   }
 
-  async function compareTable(name: TableName): Promise<void> {
+  async function compareTable(name: TableName): Promise<TableResult> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
     const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
-    if (signal.aborted) return;
+    if (signal.aborted) return "partial";
     uncompared.recordTable(nameOf(table), result);
     if (result === "complete") await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
     else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
       await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
+    return result;
   }
 
   /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
@@ -237,17 +238,27 @@ async function compareRows(
     return "complete"; // A table that is reported needs no second problem.
   }
 
+  async function runPass(): Promise<void> {
+    // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
+    const stored = await readStoredTableList(list).catch(nullIfQueryFailed);
+    const all = (await list(USER_TABLES_SQL)).map(({ db, name, isCompared }) => ({
+      table: { db: String(db), name: String(name) },
+      isCompared: Number(isCompared) === 1,
+    }));
+    const tables = all.flatMap(({ table, isCompared }) => (isCompared ? table : []));
+    const skipped = all.flatMap(({ table, isCompared }) => (isCompared ? [] : table));
+    uncompared.beginPass(stored?.tables ?? null, new Set(tables.map(nameOf)));
+    await formerlyGenerated.update(listOrNull, { atRisk: uncompared.names() });
+    for (const table of tables) if ((await compareTable(table)) === "unsupported") skipped.push(table);
+    if (stored === null || signal.aborted) return;
+    const candidates = skipped.map(({ db, name }) => ({ database: db, table: name }));
+    const search = (text: string) => query(replica, text);
+    await formerlyGenerated.searchBinlog({ list: stored, candidates, query: search, signal });
+  }
+
   while (!signal.aborted) {
     try {
-      const tables = (await list(COMPARED_TABLES_SQL)).map(({ db, name }) => ({
-        db: String(db),
-        name: String(name),
-      }));
-      // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
-      const stored = await listStoredTables(list).catch(nullIfQueryFailed);
-      uncompared.beginPass(stored, new Set(tables.map(nameOf)));
-      await formerlyGenerated.update(listOrNull, { atRisk: uncompared.names() });
-      for (const table of tables) await compareTable(table);
+      await runPass();
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;
         !signal.aborted && clock.nowMs() < deadlineMs;

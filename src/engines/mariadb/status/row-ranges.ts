@@ -28,10 +28,10 @@ export interface RowRange {
   readonly upTo: readonly string[] | null;
 }
 
-/** Reading a table of another engine would block its writers. */
-export const COMPARED_TABLES_SQL = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
+/** Only InnoDB tables are compared, because reading a table of another engine would block its writers. */
+export const USER_TABLES_SQL = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE = 'InnoDB' AS isCompared FROM information_schema.TABLES
 WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema', 'outlast')
-  AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND ENGINE = 'InnoDB' ORDER BY 1, 2`;
+  AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2`;
 
 const NUMBER = /^(?:(?:tiny|small|medium|big)?int|decimal)$/;
 const STRING = /^(?:var)?(?:char|binary)$/;

@@ -7,6 +7,9 @@ import { listSomeNames } from "./unclonable-tables.ts";
 /** "partial" means that a range changed or a query failed, which the next pass may get past. */
 export type TableResult = "complete" | "partial" | "unsupported";
 
+/** Every version computes the columns again when it rebuilds a table. */
+export const mayDifferOnReplica = (table: StoredTable): boolean => table.usesSetting || hasWriteRisk(table);
+
 const PARTIAL_PASSES_MAX = 5;
 const LAGGING_ATTEMPTS_MAX = 30;
 
@@ -47,8 +50,7 @@ export function uncomparedTables(): UncomparedTables {
       if (stored === null) return;
       const nameOf = ({ database, table }: StoredTable) => `${database}.${table}`;
       recomputed = new Map(stored.filter(hasWriteRisk).map((each) => [nameOf(each), each]));
-      // Every version computes the columns again when it rebuilds a table.
-      const names = stored.filter((each) => each.usesSetting || hasWriteRisk(each)).map(nameOf);
+      const names = stored.filter(mayDifferOnReplica).map(nameOf);
       passes = new Map(names.map((name) => [name, compared.has(name) ? (passes.get(name) ?? 0) : Infinity]));
     },
     decisiveDates(name) {

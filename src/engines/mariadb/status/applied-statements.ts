@@ -1,0 +1,81 @@
+// Reads the statements that a running replica has applied, from its own binlog.
+import { basename } from "node:path";
+import type { MemberSpec } from "../../contracts/engine.ts";
+import { binlogFileNumber, decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
+import { type BinlogStatement, readBinlogStatements } from "../backup/binlog/statements.ts";
+import type { MariadbRowQuery } from "../backup/rows/tables.ts";
+import { serverIdOf } from "../config/server-id.ts";
+import { mariadbLiteral } from "../config/settings.ts";
+import { listBinlogFiles } from "../data/identity.ts";
+import { mariadbLayout } from "../layout.ts";
+import { unquoteToken } from "../sql-tokens.ts";
+
+interface LoggedStatement extends Pick<BinlogStatement, "database" | "text"> {
+  readonly server: number;
+}
+
+/** One event can be as large as max_allowed_packet. */
+const PAGE_EVENTS = 100;
+const FIRST_EVENT_AT = 4;
+/** SHOW BINLOG EVENTS prints the session's default database before the statement. */
+const PRINTED_STATEMENT = /^(?:use (`(?:[^`]|``)+`|\S+); )?(.*)$/s;
+
+/** Returns the end of the server's binlog, encoded as in backup/binlog/position.ts. */
+export async function readBinlogEnd(query: MariadbRowQuery): Promise<number> {
+  const [{ File: name, Position: offset } = {}] = await query("SHOW MASTER STATUS");
+  return encodeBinlogPosition({ file: binlogFileNumber(String(name)) ?? 0, offset: Number(offset ?? 0) });
+}
+
+/** This is much slower than reading the file, but only the server can decrypt one. */
+async function* statementsFromServer(
+  query: MariadbRowQuery,
+  name: string,
+  start: number,
+  end: number,
+): AsyncGenerator<LoggedStatement> {
+  for (let offset = Math.max(start, FIRST_EVENT_AT); offset < end; ) {
+    const events = await query(
+      `SHOW BINLOG EVENTS IN ${mariadbLiteral(name)} FROM ${offset} LIMIT ${PAGE_EVENTS + 1}`,
+    );
+    for (const { Pos, Event_type, Server_id, Info } of events.slice(0, PAGE_EVENTS)) {
+      if (Number(Pos) >= end || !String(Event_type).startsWith("Query")) continue;
+      const [, database = "", text = ""] = PRINTED_STATEMENT.exec(String(Info)) ?? [];
+      yield { database: unquoteToken(database), text, server: Number(Server_id) };
+    }
+    offset = Number(events[PAGE_EVENTS]?.["Pos"] ?? end);
+  }
+}
+
+async function* statementsOfFile(
+  path: string,
+  range: { readonly start: number; readonly end: number },
+  query: MariadbRowQuery,
+  signal: AbortSignal,
+): AsyncGenerator<LoggedStatement> {
+  try {
+    for await (const statement of readBinlogStatements(path, { ...range, signal }))
+      yield { ...statement, server: statement.gtid.server };
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    yield* statementsFromServer(query, basename(path), range.start, range.end);
+  }
+}
+
+/** Leaves out what the member executed as a primary, and the files that have expired. Both positions lie between transactions. */
+export async function* appliedStatements(
+  member: Pick<MemberSpec, "address" | "memberDirectory">,
+  range: { readonly from: number; readonly to: number },
+  query: MariadbRowQuery,
+  signal: AbortSignal,
+): AsyncGenerator<Pick<BinlogStatement, "database" | "text">> {
+  const [first, last] = [decodeBinlogPosition(range.from), decodeBinlogPosition(range.to)];
+  const ownServer = serverIdOf(member.address);
+  for (const path of await listBinlogFiles(mariadbLayout(member.memberDirectory).datadir)) {
+    const file = binlogFileNumber(path) ?? 0;
+    if (file < first.file || file > last.file) continue;
+    const start = file === first.file ? first.offset : 0;
+    const end = file === last.file ? last.offset : Number.POSITIVE_INFINITY;
+    for await (const statement of statementsOfFile(path, { start, end }, query, signal))
+      if (statement.server !== ownServer) yield statement;
+  }
+}
