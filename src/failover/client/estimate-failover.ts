@@ -52,7 +52,9 @@ function areOthersUnpromotable(
   const others = dataSites(plan).filter((site) => isPromotable(site) && site.name !== primary);
   return (
     others.length > 0 &&
-    others.every(({ name }) => agentStatusOf(responses, name)?.recovery?.unpromotable === true)
+    others
+      .map(({ name }) => agentStatusOf(responses, name)?.recovery)
+      .every((recovery) => recovery?.unpromotable === true || recovery?.applyDelayMs !== undefined)
   );
 }
 

@@ -73,5 +73,6 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
     /^refused: paris is serving, and no other site can be promoted/,
   );
   assert.match(preview(withoutParis(broken).with(1, siteResponse("frankfurt"))), /^reason: /);
+  assert.match(preview(withoutParis({ applyDelayMs: 60_000 })), /^refused: paris is serving/);
   assert.match(preview(withoutParis(NO_QUORUM)), /^refused: .* add --lost paris /);
 });
