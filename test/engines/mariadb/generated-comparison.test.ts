@@ -1,13 +1,15 @@
 // Tests that a MariaDB replica reports stored generated values that differ from its primary's, apart from other differences.
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { recordChangedColumns } from "../../../src/engines/mariadb/data/changed-columns.ts";
 import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
+import { checkpointFileOf } from "../../../src/engines/mariadb/status/redefined-tables.ts";
 import { invalidDateQuery } from "../../../src/engines/mariadb/status/row-ranges.ts";
-import { type TestCluster, type TestMember, waitUntilResponding } from "../cluster.ts";
-import { sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
+import { expectDone, type TestCluster, type TestMember, waitUntilResponding } from "../cluster.ts";
+import { NO_STANDBY, sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
 
 const WITHIN_MS = 60_000;
 const QUOTIENT = "DECIMAL(30, 12) AS (a / 7)";
@@ -123,5 +125,16 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     assert.match(former?.remedy ?? "", /reinitialise.*outlast\.uncompared/);
     await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "ALTER TABLE app.brief ENGINE = InnoDB");
     await reported();
+  });
+
+  test("a member that becomes the primary forgets how far it has searched its binlog", async () => {
+    const checkpoint = checkpointFileOf(replica.spec.memberDirectory);
+    assert.ok(existsSync(checkpoint));
+    expectDone(await replica.perform({ kind: "follow", source: null }));
+    expectDone(await replica.perform({ kind: "promote", acknowledgement: NO_STANDBY }));
+    await cluster.until("the checkpoint is gone", WITHIN_MS, async () => {
+      await waitUntilResponding(replica);
+      return existsSync(checkpoint) ? null : true;
+    });
   });
 });

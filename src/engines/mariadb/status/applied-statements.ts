@@ -1,13 +1,17 @@
 // Reads the statements that a running replica has applied, from its own binlog.
-import { basename } from "node:path";
+import { basename, join } from "node:path";
 import type { MemberSpec } from "../../contracts/engine.ts";
-import { binlogFileNumber, decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
+import {
+  binlogFileName,
+  binlogFileNumber,
+  decodeBinlogPosition,
+  encodeBinlogPosition,
+} from "../backup/binlog/position.ts";
 import { type BinlogStatement, readBinlogStatements } from "../backup/binlog/statements.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { mariadbLiteral } from "../config/settings.ts";
-import { listBinlogFiles } from "../data/identity.ts";
-import { mariadbLayout } from "../layout.ts";
+import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { unquoteToken } from "../sql-tokens.ts";
 
 interface LoggedStatement extends Pick<BinlogStatement, "database" | "text"> {
@@ -15,10 +19,10 @@ interface LoggedStatement extends Pick<BinlogStatement, "database" | "text"> {
 }
 
 /** One event can be as large as max_allowed_packet. */
-const PAGE_EVENTS = 100;
+const PAGE_EVENTS = 500;
 const FIRST_EVENT_AT = 4;
-/** SHOW BINLOG EVENTS prints the session's default database before the statement. */
-const PRINTED_STATEMENT = /^(?:use (`(?:[^`]|``)+`|\S+); )?(.*)$/s;
+/** SHOW BINLOG EVENTS prints the session's default database and flags such as foreign_key_checks before the statement. */
+const PRINTED_STATEMENT = /^(?:use (`(?:[^`]|``)+`|\S+); )?(?:set [\w@=, ]+; )?(.*)$/s;
 
 /** Returns the end of the server's binlog, encoded as in backup/binlog/position.ts. */
 export async function readBinlogEnd(query: MariadbRowQuery): Promise<number> {
@@ -61,7 +65,7 @@ async function* statementsOfFile(
   }
 }
 
-/** Leaves out what the member executed as a primary, and the files that have expired. Both positions lie between transactions. */
+/** Leaves out what the member executed as a primary. Both positions lie between transactions. Throws if a file has been purged. */
 export async function* appliedStatements(
   member: Pick<MemberSpec, "address" | "memberDirectory">,
   range: { readonly from: number; readonly to: number },
@@ -70,9 +74,8 @@ export async function* appliedStatements(
 ): AsyncGenerator<Pick<BinlogStatement, "database" | "text">> {
   const [first, last] = [decodeBinlogPosition(range.from), decodeBinlogPosition(range.to)];
   const ownServer = serverIdOf(member.address);
-  for (const path of await listBinlogFiles(mariadbLayout(member.memberDirectory).datadir)) {
-    const file = binlogFileNumber(path) ?? 0;
-    if (file < first.file || file > last.file) continue;
+  for (let { file } = first; file <= last.file; file += 1) {
+    const path = join(mariadbLayout(member.memberDirectory).datadir, binlogFileName(BINLOG_NAME, file));
     const start = file === first.file ? first.offset : 0;
     const end = file === last.file ? last.offset : Number.POSITIVE_INFINITY;
     for await (const statement of statementsOfFile(path, { start, end }, query, signal))

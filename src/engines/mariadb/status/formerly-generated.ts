@@ -12,14 +12,14 @@ import type { MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import type { MariadbRow } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
-import { findRedefinedTables, type RedefinitionSearch } from "./redefined-tables.ts";
+import { checkpointFileOf, findRedefinedTables, type RedefinitionSearch } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
 
 const LIST_FILE = "outlast.uncompared";
 /** A line is one of these, followed by DATABASE.TABLE. */
 const [GENERATED, FORMER] = ["generated ", "former "];
-/** A single failure is normal while the server restarts or a binlog file expires. */
+/** A single failure is normal while the server restarts. */
 const FAILED_SEARCHES_MAX = 3;
 
 export interface FormerlyGeneratedTables {
@@ -28,7 +28,7 @@ export interface FormerlyGeneratedTables {
     query: (text: string) => Promise<readonly MariadbRow[] | null>,
     found: { readonly atRisk?: readonly string[]; readonly compared?: string },
   ): Promise<void>;
-  /** Call it at the end of a pass. */
+  /** Call it at the start of a pass. */
   searchBinlog(search: RedefinitionSearch): Promise<void>;
   problems(): SiteProblem[];
 }
@@ -96,13 +96,13 @@ export function formerlyGeneratedTables(
     problems() {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
-        `${site} may still have other values than the primary in tables that had stored generated columns and cannot be compared: ${listSomeNames(former)}`,
+        `${site} may still have other values than the primary in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(
         "CHECK_FAILED",
         `${site} cannot search its binlog for changed generated columns: ${searchFailure.cause}`,
-        `fix that cause, or run 'outlast reinitialise ${site} --reason TEXT'`,
+        `if no stored generated column has been made an ordinary one lately, run FLUSH BINARY LOGS there and remove ${checkpointFileOf(memberDirectory)}; otherwise run 'outlast reinitialise ${site} --reason TEXT'`,
       );
       return [
         ...(former.length > 0 ? [problem] : []),

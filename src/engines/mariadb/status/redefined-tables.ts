@@ -3,64 +3,85 @@
 //
 //   binlog   ──┬─ list ─┬──────── pass ────────┬─ list ─┬──── pass ────
 //            before   after                  before   after
-//              └─────────── read after the second pass ─┘
+//              └───── searched after the second list ───┘
 //
-// The ranges overlap, so a column that neither list has was both added and changed within one range.
+// The ranges overlap, so a column that neither list has was both added and changed within one range. A range is read only if the
+// server may have run an ALTER TABLE in it.
 import { join } from "node:path";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import { listStoredTables, type StoredTable } from "../backup/base/stored-tables.ts";
+import { decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
 import type { NamedTable } from "../backup/binlog/rebuilt-tables.ts";
-import { watchTables } from "../backup/findings/watched-tables.ts";
+import { tableKeyOf } from "../backup/findings/watched-tables.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { mariadbLayout } from "../layout.ts";
 import { appliedStatements, readBinlogEnd } from "./applied-statements.ts";
+import { storedColumnChanges } from "./stored-column-changes.ts";
 import { mayDifferOnReplica } from "./uncompared-tables.ts";
 
-/** Has the binlog position before the last examined list, and that list's tables at risk. */
-const CHECKPOINT_FILE = "outlast.examined";
-const CHECKPOINT = /^(\d+) (\S+)\n$/;
+/** A binlog position, the value of ALTER_COUNT there or "running", and the keys of the tables at risk. */
+const CHECKPOINT = /^(\d+) (\S+) (\S*)\n$/;
+/** The server's start time, and how many ALTER TABLE statements it has begun since. */
+const ALTER_COUNT = `SELECT GROUP_CONCAT(IF(VARIABLE_NAME = 'UPTIME', UNIX_TIMESTAMP() - VARIABLE_VALUE, VARIABLE_VALUE) ORDER BY VARIABLE_NAME DESC SEPARATOR '/') AS count
+FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('UPTIME', 'COM_ALTER_TABLE')`;
+const RUNNING_ALTER =
+  "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND INFO LIKE '%ALTER%' LIMIT 1";
+
+interface BinlogMark {
+  readonly position: number;
+  readonly alterCount: string;
+}
 
 export interface StoredTableList {
   readonly tables: readonly StoredTable[];
-  /** The ends of the replica's binlog before and after the list was read. */
-  readonly before: number;
-  readonly after: number;
+  readonly before: BinlogMark;
+  readonly after: BinlogMark;
 }
 
 export async function readStoredTableList(query: MariadbRowQuery): Promise<StoredTableList> {
-  const before = await readBinlogEnd(query);
-  return { before, tables: await listStoredTables(query), after: await readBinlogEnd(query) };
+  const readAlterCount = async () => String((await query(ALTER_COUNT))[0]?.["count"]);
+  const counted = await readAlterCount();
+  // A statement is counted when it begins, but logged when it ends.
+  const alterCount = (await query(RUNNING_ALTER)).length > 0 ? "running" : counted;
+  return {
+    before: { alterCount, position: await readBinlogEnd(query) },
+    tables: await listStoredTables(query),
+    after: { position: await readBinlogEnd(query), alterCount: await readAlterCount() },
+  };
 }
-
-const keysOf = (tables: readonly StoredTable[]): string =>
-  watchTables({}, tables.filter(mayDifferOnReplica)).passOn().storedTables ?? "";
 
 export interface RedefinitionSearch {
   readonly list: StoredTableList;
-  /** The tables that the pass could not compare. Without any, the binlog is not read. */
-  readonly candidates: readonly NamedTable[];
+  /** All user tables, listed after `list`. */
+  readonly tables: readonly NamedTable[];
   readonly query: MariadbRowQuery;
   readonly signal: AbortSignal;
 }
 
-/** If `record` throws, the next search reads the same statements again. */
+export const checkpointFileOf = (memberDirectory: string): string =>
+  join(mariadbLayout(memberDirectory).datadir, "outlast.examined");
+
+/** If this or `record` throws, the next search reads the same statements again. */
 export async function findRedefinedTables(
   member: Pick<MemberSpec, "address" | "memberDirectory">,
-  { list, candidates, query, signal }: RedefinitionSearch,
+  { list, tables, query, signal }: RedefinitionSearch,
   record: (tables: readonly NamedTable[]) => Promise<void>,
 ): Promise<void> {
-  const file = join(mariadbLayout(member.memberDirectory).datadir, CHECKPOINT_FILE);
+  const { before, after } = list;
+  const file = checkpointFileOf(member.memberDirectory);
   const text = (await readText(file)) ?? "";
-  const [, position = "0", storedTables = keysOf([])] = CHECKPOINT.exec(text) ?? [];
-  const watch = watchTables({ storedTables }, []);
-  let hasChangedColumn = false;
-  if (candidates.length > 0) {
-    const from = Number(position) <= list.before ? Number(position) : 0; // The binlog may have been reset.
-    for await (const statement of appliedStatements(member, { from, to: list.after }, query, signal))
-      hasChangedColumn = watch.track({ ...statement, position: 0 }) || hasChangedColumn;
+  const [, position, alterCount, keys = ""] = CHECKPOINT.exec(text) ?? [];
+  if (alterCount !== after.alterCount) {
+    // Without a usable position, the data has just been cloned, the agent upgraded or the binlog reset.
+    const fileStart = encodeBinlogPosition({ ...decodeBinlogPosition(before.position), offset: 0 });
+    const from = Number(position) <= before.position ? Number(position) : fileStart;
+    const changes = storedColumnChanges(keys.split("+"));
+    for await (const statement of appliedStatements(member, { from, to: after.position }, query, signal))
+      changes.track(statement);
+    await record(tables.filter(changes.isChanged));
   }
-  await record(hasChangedColumn ? candidates.filter((each) => watch.redefinitionOf(each) !== undefined) : []);
-  const checkpoint = `${list.before} ${keysOf(list.tables)}\n`;
+  const atRisk = list.tables.filter(mayDifferOnReplica).map(tableKeyOf);
+  const checkpoint = `${before.position} ${before.alterCount} ${atRisk.join("+")}\n`;
   if (checkpoint !== text) await writeFileAtomic(file, checkpoint);
 }

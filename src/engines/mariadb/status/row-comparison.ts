@@ -14,6 +14,7 @@
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
@@ -33,7 +34,7 @@ import {
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
 import { type FormerlyGeneratedTables, formerlyGeneratedTables } from "./formerly-generated.ts";
-import { readStoredTableList } from "./redefined-tables.ts";
+import { checkpointFileOf, readStoredTableList } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
@@ -185,16 +186,15 @@ async function compareRows(
     return range !== undefined && (hasGeneratedColumns(table) || !isGeneratedOnly(range));
   }
 
-  async function compareTable(name: TableName): Promise<TableResult> {
+  async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
     const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
-    if (signal.aborted) return "partial";
+    if (signal.aborted) return;
     uncompared.recordTable(nameOf(table), result);
     if (result === "complete") await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
     else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
       await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
-    return result;
   }
 
   /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
@@ -241,19 +241,21 @@ async function compareRows(
   async function runPass(): Promise<void> {
     // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
     const stored = await readStoredTableList(list).catch(nullIfQueryFailed);
-    const all = (await list(USER_TABLES_SQL)).map(({ db, name, isCompared }) => ({
-      table: { db: String(db), name: String(name) },
-      isCompared: Number(isCompared) === 1,
-    }));
-    const tables = all.flatMap(({ table, isCompared }) => (isCompared ? table : []));
-    const skipped = all.flatMap(({ table, isCompared }) => (isCompared ? [] : table));
-    uncompared.beginPass(stored?.tables ?? null, new Set(tables.map(nameOf)));
+    const rows = await list(USER_TABLES_SQL);
+    const compared = rows.flatMap(({ db, name, isCompared }) =>
+      Number(isCompared) === 1 ? { db: String(db), name: String(name) } : [],
+    );
+    uncompared.beginPass(stored?.tables ?? null, new Set(compared.map(nameOf)));
     await formerlyGenerated.update(listOrNull, { atRisk: uncompared.names() });
-    for (const table of tables) if ((await compareTable(table)) === "unsupported") skipped.push(table);
-    if (stored === null || signal.aborted) return;
-    const candidates = skipped.map(({ db, name }) => ({ database: db, table: name }));
-    const search = (text: string) => query(replica, text);
-    await formerlyGenerated.searchBinlog({ list: stored, candidates, query: search, signal });
+    const tables = rows.map(({ db, name }) => ({ database: String(db), table: String(name) }));
+    if (stored !== null)
+      await formerlyGenerated.searchBinlog({
+        list: stored,
+        tables,
+        query: (text) => query(replica, text),
+        signal,
+      });
+    for (const table of compared) await compareTable(table);
   }
 
   while (!signal.aborted) {
@@ -289,8 +291,11 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     running = running
       .then(async () => {
         failure = null;
-        if (leader === member.name) differences.clear();
-        else if (source !== undefined)
+        if (leader === member.name) {
+          differences.clear();
+          // Its binlog file may have expired by the time that this member is a replica again.
+          await removeTree(checkpointFileOf(member.memberDirectory));
+        } else if (source !== undefined)
           await compareRows(
             member,
             source,

@@ -27,7 +27,7 @@ const MAY_USE_SETTING = /^\/$|DATE|TIME|DAY|WEEK|MONTH|YEAR|REGEXP|RLIKE|PASSWOR
 /** In a statement that is not UTF-8, only the ASCII characters are known. */
 const knownPart = (name: string): string => name.replace(/\P{ASCII}.*/su, "?").toLowerCase();
 /** Names may share a key, which only adds reports. */
-const keyOf = ({ database, table }: NamedTable): string =>
+export const tableKeyOf = ({ database, table }: NamedTable): string =>
   crc32(`${knownPart(database)}.${knownPart(table)}`).toString(36);
 
 const parseKeys = (text: string): Set<string> => new Set(text === NONE ? [] : text.split(SEPARATOR));
@@ -66,7 +66,7 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
   const inherited = parseKeys(previous.storedTables ?? UNLISTED_TABLES);
   const isUnknown = inherited.has(UNLISTED_TABLES) || inherited.has(ANY);
   const examinedEarlier = parseKeys(previous.examinedTables ?? NONE);
-  const listedKeys = new Set(listed?.map(keyOf));
+  const listedKeys = new Set(listed?.map(tableKeyOf));
   const [added, examined] = [new Set<string>(), new Set<string>()];
   const redefinitions = new Map<string, Redefinition>();
   let mayDivide = listed?.some(({ usesSetting }) => usesSetting) ?? true;
@@ -100,8 +100,8 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
   ): boolean {
     const words = new Set(tokens.map((token) => token.toUpperCase()));
     const has = (...wanted: string[]) => wanted.some((word) => words.has(word));
-    const rebuilt = rebuiltTables(tokens, database).map(keyOf);
-    const named = [...rebuilt, ...tablesAfterKeyword("TABLE", tokens, database).map(keyOf)];
+    const rebuilt = rebuiltTables(tokens, database).map(tableKeyOf);
+    const named = [...rebuilt, ...tablesAfterKeyword("TABLE", tokens, database).map(tableKeyOf)];
     const hides =
       (has("MODIFY", "CHANGE") && rebuilt.some(mayBeStored)) ||
       (has("PRIMARY", "ENGINE") && named.some((key) => examined.has(key) || includes(examinedEarlier, key)));
@@ -110,7 +110,7 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
     if (mayDivide) for (const key of rebuilt.filter(isStored)) examined.add(REBUILT + key);
     const isDefinition = has("STORED", "PERSISTENT");
     const isMoved = has("PARTITION") && has("CONVERT", "EXCHANGE") && named.some(isStored);
-    const isCopy = tablesAfterKeyword("LIKE", tokens, database).map(keyOf).some(isStored);
+    const isCopy = tablesAfterKeyword("LIKE", tokens, database).map(tableKeyOf).some(isStored);
     const mayUseSetting = isDefinition && [...words].some((word) => MAY_USE_SETTING.test(word));
     mayDivide ||= mayUseSetting;
     for (const key of named) {
@@ -119,7 +119,9 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
     }
     const renamings = renamedTables(tokens, database);
     return (
-      renamings.map(({ from, to }) => trackRenaming(keyOf(from), keyOf(to), position)).includes(true) || hides
+      renamings
+        .map(({ from, to }) => trackRenaming(tableKeyOf(from), tableKeyOf(to), position))
+        .includes(true) || hides
     );
   }
 
@@ -129,15 +131,15 @@ export function watchTables(previous: PassedNames, listed: readonly StoredTable[
       readingsOf(text)
         .map((tokens) => trackReading(tokens, database, position, autoIncrementTarget(text) !== null))
         .includes(true),
-    isStored: (table) => isStored(keyOf(table)),
-    mayBeStored: (table) => mayBeStored(keyOf(table)),
+    isStored: (table) => isStored(tableKeyOf(table)),
+    mayBeStored: (table) => mayBeStored(tableKeyOf(table)),
     hasStoredTables: () => listedKeys.size + added.size + inherited.size > 0,
-    redefinitionOf: (table) => redefinitions.get(keyOf(table)),
+    redefinitionOf: (table) => redefinitions.get(tableKeyOf(table)),
     hasRedefinitions: () => redefinitions.size > 0,
     hasUnexpectedTable: () =>
       (listed ?? [])
         .filter(hasWriteRisk)
-        .map(keyOf)
+        .map(tableKeyOf)
         .some((key) => !includes(inherited, key) && !added.has(key)),
     passOn() {
       // Without a list from before the end of the batch, the hiding DDL may lie several batches ahead.
