@@ -118,11 +118,12 @@ export function withdrawalAttempts(): WithdrawalAttempts {
   };
 }
 
-/** Whether the member is a standby of the current primary, and has nothing that the primary lacks. */
+/** Whether the member is a standby of the current primary, and has nothing that the primary lacks. Rows of its own are a common reason for replay to stop. */
 export const isPlainStandby = ({ member, view }: FailoverState): boolean =>
   member.followedEpoch !== null &&
   member.followedEpoch === view?.epoch?.value.epoch &&
-  member.hasDiverged !== true;
+  member.hasDiverged !== true &&
+  member.promotionLimit !== "unpromotable";
 
 /** Removes a withdrawn member's data, or moves it aside if it may be unique. Returns what was done. */
 export async function discardWithdrawnData(

@@ -66,9 +66,11 @@ test("a failover ends the clone, and the old data is then kept even without spac
 });
 
 test("data with writes of its own is set aside instead of replaced", async () => {
-  const site = standby(() => assert.fail("cloned over the data"), { hasDiverged: true });
-  await site.reinitialise("1-x");
-  assert.deepEqual(site.done, ["set aside", "start"]);
+  for (const member of [{ hasDiverged: true }, { promotionLimit: "unpromotable" }]) {
+    const site = standby(() => assert.fail("cloned over the data"), member);
+    await site.reinitialise("1-x");
+    assert.deepEqual(site.done, ["set aside", "start"]);
+  }
 });
 
 test("a standby that cannot leave the synchronous set keeps its data, and is stopped only a few times", async () => {
