@@ -172,6 +172,11 @@ test("a slow failover names its step, and the sites that it waits for", () => {
     waitOf(null, { sealedEpoch: 7, role: "down" }, { logIncomplete: true }),
     `step 'seal' is waiting for more sites to report a complete log: ${silent}, frankfurt (it is still applying the changes that it has received), london (it may lack commits that it acknowledged)`,
   );
+  const problems = [{ code: "REPLICATION_STOPPED", severity: "problem", cause: "error 1062", remedy: "" }];
+  assert.match(
+    waitOf(null, { role: "down", readiness: { ageMs: 0, problems } }, {}) ?? "",
+    /frankfurt \(its replication has stopped\)/,
+  );
   assert.equal(waitOf("paris", {}, {}), `step 'promote' is waiting for the new primary: ${silent}`);
   assert.equal(
     waitOf("london", {}, { complaint: "the disk is full" }),

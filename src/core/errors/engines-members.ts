@@ -265,7 +265,7 @@ export const ENGINES_MEMBERS_ERRORS = {
     meaning:
       "Replication to a standby has stopped with an error and cannot resume, for example because a transaction cannot be applied or the source has purged the binlog. On MariaDB, someone may also have run `STOP SLAVE`.",
     remedy:
-      "If the message has an error, check it and reseed the standby with `outlast reinitialise`. Otherwise start replication as `outlast status` says.",
+      "If the message has an error, check it and reseed the standby with `outlast reinitialise`. If there is no error, or no primary to clone, remove any cause and start replication as `outlast status` says.",
   },
   WRITES_LOCKED: {
     exitCodes: [],

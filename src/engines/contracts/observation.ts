@@ -75,6 +75,8 @@ export interface ReplicationError {
   readonly isPermanent: boolean;
   /** The standby cannot apply what it has received, so it cannot be promoted. */
   readonly stopsReplay?: true;
+  /** What the operator must do after removing the cause. */
+  readonly resumeAdvice?: string;
 }
 
 /** A prepared transaction that is neither committed nor rolled back. */

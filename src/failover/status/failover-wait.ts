@@ -11,6 +11,8 @@ function obstacleOf(status: AgentStatus | null, defaultText: string): string {
   if (status === null) return "its agent does not answer";
   const { member, recovery } = status;
   if (recovery?.copy != null) return `it is ${describeTransfer(recovery.copy)}`;
+  if (recovery?.readiness?.problems.some(({ code }) => code === "REPLICATION_STOPPED") === true)
+    return "its replication has stopped";
   const replay = describeReplay(status);
   if (replay !== null && recovery?.replay?.remainingMs != null) return `it has ${replay}`;
   const reportedProblem = reportedProblemOf(recovery);

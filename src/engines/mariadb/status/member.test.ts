@@ -176,6 +176,7 @@ test("a replica reports why it cannot connect or apply, but not an error that it
     message: "error 1062: Duplicate entry",
     isPermanent: true,
     stopsReplay: true,
+    resumeAdvice: "run START SLAVE SQL_THREAD on this replica",
   });
 });
 

@@ -8,6 +8,7 @@ import { gtidAncestors, gtidSequenceOf } from "../replication/gtid.ts";
 import { standbyOfAccount } from "../layout.ts";
 import {
   applierProblems,
+  applierStartAdvice,
   binlogFormatProblems,
   binlogResetProblems,
   divergenceProblems,
@@ -384,7 +385,8 @@ function replicationErrorOf({ slave: replica }: MariadbStatus): Pick<MemberObser
   if (replica === null) return {};
   if (replica.Last_SQL_Errno !== 0) {
     const message = `error ${replica.Last_SQL_Errno}: ${replica.Last_SQL_Error}`;
-    return { replicationError: { message, isPermanent: true, stopsReplay: true } };
+    const resumeAdvice = applierStartAdvice({ slave: replica });
+    return { replicationError: { message, isPermanent: true, stopsReplay: true, resumeAdvice } };
   }
   if (replica.Last_IO_Errno === 0 || replica.Slave_IO_Running === "Yes") return {};
   const message = `error ${replica.Last_IO_Errno}: ${replica.Last_IO_Error}`;

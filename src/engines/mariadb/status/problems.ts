@@ -33,13 +33,16 @@ export const isApplierStopped = ({ slave, applied }: ReplicationStatus): boolean
   slave.Slave_SQL_Running !== "Yes" &&
   (slave.Slave_IO_Running === "Yes" || gtidSequenceOf(slave.Gtid_IO_Pos) > gtidSequenceOf(applied));
 
+/** The relay log may have the only copy of acknowledged writes. */
+export const applierStartAdvice = ({ slave }: Pick<ReplicationStatus, "slave">): string =>
+  slave?.Slave_IO_Running === "No"
+    ? "run START SLAVE on this replica, but only while the primary is running, because that discards the relay log"
+    : "run START SLAVE SQL_THREAD on this replica";
+
 /** An applier that has failed is reported as the observation's `replicationError` instead. */
 export function applierProblems(status: ReplicationStatus): SiteProblem[] {
   if (!isApplierStopped(status) || status.slave?.Last_SQL_Errno !== 0) return [];
-  const remedy =
-    status.slave.Slave_IO_Running === "No"
-      ? "run START SLAVE on this replica, but only while the primary is running, because that discards the relay log"
-      : "run START SLAVE SQL_THREAD on this replica";
+  const remedy = applierStartAdvice(status);
   return [unpromotableProblem("REPLICATION_STOPPED", "the replica's SQL thread is stopped", remedy)];
 }
 

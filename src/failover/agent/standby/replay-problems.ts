@@ -111,7 +111,7 @@ export function replicationErrorProblems(
       ? (error.stopsReplay === true ? unpromotableProblem : blockingProblem)(
           "REPLICATION_STOPPED",
           `replication has stopped with ${error.message}`,
-          `remove the cause or, unless the primary has lost data, reseed this standby with ${reinitialiseCommand(site)}`,
+          `remove the cause${error.resumeAdvice === undefined ? "" : ` and ${error.resumeAdvice}`}; or, if there is a primary and it has lost no data, reseed this standby with ${reinitialiseCommand(site)}`,
         )
       : warningProblem(
           "REPLICATION_CONNECTION_FAILS",

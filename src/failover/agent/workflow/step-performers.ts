@@ -221,7 +221,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         if (outcome !== "unknown" || signal.aborted) return outcome;
         const refusal =
           workflow.request.kind === "failover"
-            ? `the sites on which the data loss estimate was based did not report their final log position within ${STEP_MAX_MS} ms. The failover completes by itself if they do; otherwise run the command again`
+            ? `the sites on which the data loss estimate was based did not report their final log position within ${STEP_MAX_MS} ms. The failover completes by itself if they do. Fix what 'outlast status' shows for them; if they are lost, run the command again`
             : await lostSitesReason(workflow);
         return refusal === null ? outcome : { refused: refusal };
       },
