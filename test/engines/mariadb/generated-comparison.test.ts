@@ -127,14 +127,23 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     await reported();
   });
 
-  test("a member that becomes the primary forgets how far it has searched its binlog", async () => {
-    const checkpoint = checkpointFileOf(replica.spec.memberDirectory);
-    assert.ok(existsSync(checkpoint));
+  test("a promoted member reports a column that was changed just before, until its list is removed", async () => {
+    await sql(
+      primary,
+      `CREATE TABLE app.late (a INT, s ${QUOTIENT} STORED) ENGINE = Aria`,
+      "ALTER TABLE app.late MODIFY s DECIMAL(30, 12)",
+    );
+    await waitForReplica(cluster, primary, replica);
     expectDone(await replica.perform({ kind: "follow", source: null }));
     expectDone(await replica.perform({ kind: "promote", acknowledgement: NO_STANDBY }));
-    await cluster.until("the checkpoint is gone", WITHIN_MS, async () => {
+    const { memberDirectory } = replica.spec;
+    await cluster.until("the binlog has been searched", WITHIN_MS, async () => {
       await waitUntilResponding(replica);
-      return existsSync(checkpoint) ? null : true;
+      return existsSync(checkpointFileOf(memberDirectory)) ? null : true;
     });
+    const [problem] = await reported("GENERATED_VALUES_DIFFER late");
+    assert.match(problem?.remedy ?? "", /switch back/);
+    await rm(join(mariadbLayout(memberDirectory).datadir, "outlast.uncompared"));
+    await reported();
   });
 });

@@ -2,7 +2,8 @@
 // they are still reported once their columns have been made ordinary ones. That keeps the values, different or not. The binlog shows the
 // tables for which that happened before they were noticed (redefined-tables.ts).
 //
-// The list is a file in the data directory, so a clone replaces it together with the values that it describes.
+// The list is a file in the data directory, so a clone replaces it together with the values that it describes. A promoted member
+// keeps reporting it, because the former primary has the original values and no list.
 import { join } from "node:path";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -28,9 +29,11 @@ export interface FormerlyGeneratedTables {
     query: (text: string) => Promise<readonly MariadbRow[] | null>,
     found: { readonly atRisk?: readonly string[]; readonly compared?: string },
   ): Promise<void>;
-  /** Call it at the start of a pass. */
-  searchBinlog(search: RedefinitionSearch): Promise<void>;
-  problems(): SiteProblem[];
+  /** Call it at the start of a pass. Returns whether it succeeded. */
+  searchBinlog(search: RedefinitionSearch): Promise<boolean>;
+  /** Reads the file without changing it, and returns whether it has a table to report. `isUnsearched` keeps a failed search reported. */
+  reload(isUnsearched: boolean): Promise<boolean>;
+  problems(isPrimary: boolean): SiteProblem[];
 }
 
 const existsQuery = (name: string): string =>
@@ -88,16 +91,26 @@ export function formerlyGeneratedTables(
           if (redefined.length > 0) await rewrite(search.query, {}, redefined);
         });
         searchFailure = { count: 0, cause: "" };
+        return true;
       } catch (cause) {
         if (!search.signal.aborted)
           searchFailure = { count: searchFailure.count + 1, cause: errorMessage(cause) };
+        return false;
       }
     },
-    problems() {
+    async reload(isUnsearched) {
+      former = namesWith(FORMER, (await readText(file)) ?? "");
+      failure = null;
+      if (!isUnsearched) searchFailure = { count: 0, cause: "" };
+      return former.length > 0;
+    },
+    problems(isPrimary) {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
-        `${site} may still have other values than the primary in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
-        `run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
+        `${site} may still have other values than ${isPrimary ? "the former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
+        isPrimary
+          ? `to keep the original values, switch back to the former primary; to keep those of ${site}, reinitialise every other site, then remove ${file}`
+          : `reinitialise any site that was cloned while ${site} was the primary, then run 'outlast reinitialise ${site} --reason TEXT', before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(
         "CHECK_FAILED",

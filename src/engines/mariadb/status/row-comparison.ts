@@ -14,7 +14,6 @@
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
@@ -30,11 +29,11 @@ import {
   invalidDateQuery,
   type RowRange,
   type TableName,
-  USER_TABLES_SQL,
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
 import { type FormerlyGeneratedTables, formerlyGeneratedTables } from "./formerly-generated.ts";
-import { checkpointFileOf, readStoredTableList } from "./redefined-tables.ts";
+import { checkpointFileOf } from "./redefined-tables.ts";
+import { listTables, nameOf, nullIfQueryFailed, watchPrimaryTables } from "./table-listing.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
@@ -71,8 +70,6 @@ interface Findings {
   readonly formerlyGenerated: FormerlyGeneratedTables;
 }
 
-const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
-
 const boundOf = (row: MariadbRow | undefined): RowRange["upTo"] =>
   row === undefined ? null : (JSON.parse(String(row["bound"])) as string[]);
 
@@ -85,9 +82,24 @@ function errorNumberOf(cause: unknown): number | null {
   return typeof errno === "number" && errno > 0 && fatal !== true ? errno : null;
 }
 
-function nullIfQueryFailed(cause: unknown): null {
-  if (cause instanceof OutlastError) return null;
-  throw cause;
+const queryWithin = async (pool: MariadbPool, text: string, limitMs: number, signal: AbortSignal) =>
+  orThrow(await withTimeout(limitMs, signal, (deadline) => pool.query({ text, readOnly: true }, deadline)));
+const withoutTimeLimit = (text: string): string => `SET STATEMENT max_statement_time = 0 FOR ${text}`;
+
+async function watchAsPrimary(
+  member: MemberSpec,
+  findings: Findings,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  findings.differences.clear();
+  await using pool = startMariadbAgentPool(member, 1, SESSION);
+  const list = (text: string) => queryWithin(pool, withoutTimeLimit(text), LIST_MAX_MS, signal);
+  await watchPrimaryTables(
+    { ...findings, list, query: list, signal },
+    checkpointFileOf(member.memberDirectory),
+    clock,
+  );
 }
 
 /** Runs until `signal` aborts. */
@@ -105,14 +117,13 @@ async function compareRows(
   let workMs = 0;
   let recheckAtMs = Number.NEGATIVE_INFINITY;
 
-  const query = async (pool: MariadbPool, text: string, limitMs = QUERY_MAX_MS) =>
-    orThrow(await withTimeout(limitMs, signal, (deadline) => pool.query({ text, readOnly: true }, deadline)));
+  const query = (pool: MariadbPool, text: string, limitMs = QUERY_MAX_MS) =>
+    queryWithin(pool, text, limitMs, signal);
   async function timedReplicaQuery(text: string, limitMs?: number): Promise<readonly MariadbRow[]> {
     const startedMs = clock.nowMs();
     return await query(replica, text, limitMs).finally(() => (workMs += clock.nowMs() - startedMs));
   }
-  const list = (text: string) =>
-    timedReplicaQuery(`SET STATEMENT max_statement_time = 0 FOR ${text}`, LIST_MAX_MS);
+  const list = (text: string) => timedReplicaQuery(withoutTimeLimit(text), LIST_MAX_MS);
   const listOrNull = (text: string) => list(text).catch(nullIfQueryFailed);
   async function pause(atLeastMs = 0): Promise<void> {
     await clock.sleep(Math.max(atLeastMs, Math.min(PAUSE_MAX_MS, workMs * PAUSE_FACTOR)), signal);
@@ -238,29 +249,16 @@ async function compareRows(
     return "complete"; // A table that is reported needs no second problem.
   }
 
-  async function runPass(): Promise<void> {
-    // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
-    const stored = await readStoredTableList(list).catch(nullIfQueryFailed);
-    const rows = await list(USER_TABLES_SQL);
-    const compared = rows.flatMap(({ db, name, isCompared }) =>
-      Number(isCompared) === 1 ? { db: String(db), name: String(name) } : [],
-    );
-    uncompared.beginPass(stored?.tables ?? null, new Set(compared.map(nameOf)));
-    await formerlyGenerated.update(listOrNull, { atRisk: uncompared.names() });
-    const tables = rows.map(({ db, name }) => ({ database: String(db), table: String(name) }));
-    if (stored !== null)
-      await formerlyGenerated.searchBinlog({
-        list: stored,
-        tables,
+  while (!signal.aborted) {
+    try {
+      const { compared } = await listTables({
+        uncompared,
+        formerlyGenerated,
+        list,
         query: (text) => query(replica, text),
         signal,
       });
-    for (const table of compared) await compareTable(table);
-  }
-
-  while (!signal.aborted) {
-    try {
-      await runPass();
+      for (const table of compared) await compareTable(table);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;
         !signal.aborted && clock.nowMs() < deadlineMs;
@@ -291,18 +289,9 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     running = running
       .then(async () => {
         failure = null;
-        if (leader === member.name) {
-          differences.clear();
-          // Its binlog file may have expired by the time that this member is a replica again.
-          await removeTree(checkpointFileOf(member.memberDirectory));
-        } else if (source !== undefined)
-          await compareRows(
-            member,
-            source,
-            { differences, uncompared, formerlyGenerated },
-            clock,
-            stop.signal,
-          );
+        const findings = { differences, uncompared, formerlyGenerated };
+        if (leader === member.name) await watchAsPrimary(member, findings, clock, stop.signal);
+        else if (source !== undefined) await compareRows(member, source, findings, clock, stop.signal);
       })
       .catch((cause: Error) => void (failure = cause.message));
   }
@@ -328,9 +317,8 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
-        ...(leader === member.name
-          ? []
-          : [...uncompared.problems(member.name), ...formerlyGenerated.problems()]),
+        ...(leader === member.name ? [] : uncompared.problems(member.name)),
+        ...formerlyGenerated.problems(leader === member.name),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];
     },
