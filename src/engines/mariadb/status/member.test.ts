@@ -176,7 +176,8 @@ test("a replica reports why it cannot connect or apply, but not an error that it
     message: "error 1062: Duplicate entry",
     isPermanent: true,
     stopsReplay: true,
-    resumeAdvice: "run START SLAVE SQL_THREAD on this replica",
+    resumeAdvice:
+      "run START SLAVE SQL_THREAD on this replica, without STOP SLAVE or a restart, which lose the relay log",
   });
 });
 

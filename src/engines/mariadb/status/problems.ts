@@ -36,8 +36,8 @@ export const isApplierStopped = ({ slave, applied }: ReplicationStatus): boolean
 /** The relay log may have the only copy of acknowledged writes. */
 export const applierStartAdvice = ({ slave }: Pick<ReplicationStatus, "slave">): string =>
   slave?.Slave_IO_Running === "No"
-    ? "run START SLAVE on this replica, but only while the primary is running, because that discards the relay log"
-    : "run START SLAVE SQL_THREAD on this replica";
+    ? "run START SLAVE on this replica, but only while the primary is running, because that discards the relay log (without a primary, repair another replica or restore the primary's site first)"
+    : "run START SLAVE SQL_THREAD on this replica, without STOP SLAVE or a restart, which lose the relay log";
 
 /** An applier that has failed is reported as the observation's `replicationError` instead. */
 export function applierProblems(status: ReplicationStatus): SiteProblem[] {

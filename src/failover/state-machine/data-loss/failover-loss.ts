@@ -254,7 +254,7 @@ export function describeLoss({
       ? []
       : [`the primary was ahead by at least ${bytes} (bytes of WAL; transactions for MariaDB)`]),
     mostAdvanced === null
-      ? "no site on the primary's timeline answers"
+      ? "no site on the primary's timeline both answers and can be promoted, so first see whether one can be repaired"
       : `the most advanced site is ${mostAdvanced.site}, at log position ${mostAdvanced.position}`,
     lastKnown === null
       ? "the primary's last log position is unknown"
