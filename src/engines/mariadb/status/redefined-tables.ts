@@ -22,9 +22,9 @@ import { mayDifferOnReplica } from "./uncompared-tables.ts";
 
 /** A binlog position, the value of ALTER_COUNT there or "running", and the keys of the tables at risk. */
 const CHECKPOINT = /^(\d+) (\S+) (\S*)\n$/;
-/** The server's start time, and how many ALTER TABLE statements it has begun since. */
-const ALTER_COUNT = `SELECT GROUP_CONCAT(IF(VARIABLE_NAME = 'UPTIME', UNIX_TIMESTAMP() - VARIABLE_VALUE, VARIABLE_VALUE) ORDER BY VARIABLE_NAME DESC SEPARATOR '/') AS count
-FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('UPTIME', 'COM_ALTER_TABLE')`;
+/** When the server started or its status was flushed, and how many ALTER TABLE statements it has begun since. */
+const ALTER_COUNT = `SELECT GROUP_CONCAT(IF(VARIABLE_NAME = 'UPTIME_SINCE_FLUSH_STATUS', UNIX_TIMESTAMP() - VARIABLE_VALUE, VARIABLE_VALUE) ORDER BY VARIABLE_NAME DESC SEPARATOR '/') AS count
+FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('UPTIME_SINCE_FLUSH_STATUS', 'COM_ALTER_TABLE')`;
 const RUNNING_ALTER =
   "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() AND INFO LIKE '%ALTER%' LIMIT 1";
 

@@ -25,23 +25,27 @@ export interface StoredColumnChanges {
 
 const nameOf = (token: string | undefined): string => unquoteToken(token).toLowerCase();
 
-/** Returns the words before AS of each clause that defines a stored column. The column's name is among them. */
-function definedColumns(upper: readonly string[]): string[] {
+/** Returns each clause that defines a stored column, as the range of its words before AS. The column's name is among them. */
+function storedDefinitions(upper: readonly string[]): (readonly [start: number, end: number])[] {
   const clauseStarts = [0];
   return upper.flatMap((token, index) => {
     if (token === ")" || token === ",") clauseStarts.pop();
     if (token === "(" || token === ",") clauseStarts.push(index + 1);
     if (!/^(?:STORED|PERSISTENT)$/.test(token) || upper[index - 1] !== ")") return [];
-    const clause = upper.slice(clauseStarts.at(-1), index);
-    return clause.slice(0, clause.indexOf("AS")).map(nameOf);
+    const start = clauseStarts.at(-1) ?? 0;
+    return [[start, upper.indexOf("AS", start)] as const];
   });
 }
 
-function modifiedColumns(upper: readonly string[]): string[] {
+/** Returns the columns that MODIFY or CHANGE defines as anything but stored ones. */
+function unstoredColumns(upper: readonly string[]): string[] {
+  const definitions = storedDefinitions(upper);
   return upper.flatMap((token, keywordIndex) => {
     if (token !== "MODIFY" && token !== "CHANGE") return [];
+    if (definitions.some(([start, end]) => start <= keywordIndex && keywordIndex < end)) return [];
     let index = keywordIndex + 1;
-    for (const word of ["COLUMN", "IF", "EXISTS"]) if (upper[index] === word) index += 1;
+    for (const word of ["COLUMN", "IF", "EXISTS", "."]) if (upper[index] === word) index += 1;
+    while (upper[index + 1] === ".") index += 2;
     return nameOf(upper[index]);
   });
 }
@@ -53,7 +57,7 @@ export function storedColumnChanges(keys: readonly string[]): StoredColumnChange
   function trackReading(tokens: readonly string[], database: string): void {
     const upper = tokens.map((token) => token.toUpperCase());
     const keysAfter = (keyword: string) => tablesAfterKeyword(keyword, tokens, database).map(tableKeyOf);
-    const defined = definedColumns(upper);
+    const defined = storedDefinitions(upper).flatMap((range) => upper.slice(...range).map(nameOf));
     const [altered] = rebuiltTables(tokens, database).map(tableKeyOf);
     const [created] = /^CREATE (?:OR REPLACE )?TABLE\b/.test(upper.slice(0, 4).join(" "))
       ? keysAfter("TABLE")
@@ -77,9 +81,7 @@ export function storedColumnChanges(keys: readonly string[]): StoredColumnChange
             .map(nameOf)
             .some(isStored),
       );
-      const isChanged =
-        states.some((state) => state.isChanged) ||
-        modifiedColumns(upper).some((name) => isStored(name) && !defined.includes(name));
+      const isChanged = states.some((state) => state.isChanged) || unstoredColumns(upper).some(isStored);
       const columns = isAny || isRenamed ? null : [...new Set([...earlier, ...defined])];
       for (const key of named) tables.set(key, { columns, isChanged });
     }

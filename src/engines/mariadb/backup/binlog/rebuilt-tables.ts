@@ -60,8 +60,12 @@ export function renamedTables(
   const [altered] = rebuiltTables(tokens, database);
   const isRenameTable = upper[0] === "RENAME" && upper[1] !== "USER";
   return upper.flatMap((word, index) => {
-    if (isRenameTable && word === "TO")
-      return { from: at(index - (tokens[index - 2] === "." ? 3 : 1)), to: at(index + 1) };
+    if (isRenameTable && word === "TO") {
+      // NOWAIT or WAIT n may follow the old name, so that is found from the left.
+      let start = Math.max(upper.lastIndexOf(",", index), 1) + 1;
+      for (const word of ["IF", "EXISTS", "."]) if (upper[start] === word) start += 1;
+      return { from: at(start), to: at(index + 1) };
+    }
     const next = upper[index + 1] ?? "";
     if (altered === undefined || word !== "RENAME" || /^(?:COLUMN|INDEX|KEY)$/.test(next)) return [];
     return { from: altered, to: at(index + (/^(?:TO|AS|=)$/.test(next) ? 2 : 1)) };
