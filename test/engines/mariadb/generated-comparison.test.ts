@@ -1,7 +1,7 @@
 // Tests that a MariaDB replica reports stored generated values that differ from its primary's, apart from other differences.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { recordChangedColumns } from "../../../src/engines/mariadb/data/changed-columns.ts";
@@ -9,7 +9,8 @@ import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
 import { checkpointFileOf } from "../../../src/engines/mariadb/status/redefined-tables.ts";
 import { invalidDateQuery } from "../../../src/engines/mariadb/status/row-ranges.ts";
 import { expectDone, type TestCluster, type TestMember, waitUntilResponding } from "../cluster.ts";
-import { NO_STANDBY, sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
+import { waitForRow } from "../targets/servers/mysql-server.ts";
+import { NO_STANDBY, socketOf, sql, startMemberPair, waitForReplica } from "./rigs/member-pair.ts";
 
 const WITHIN_MS = 60_000;
 const QUOTIENT = "DECIMAL(30, 12) AS (a / 7)";
@@ -127,7 +128,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     await reported();
   });
 
-  test("a promoted member reports a column that was changed just before, until its list is removed", async () => {
+  test("a promoted member reports a column that was changed just before, and passes it on to clones", async () => {
     await sql(
       primary,
       `CREATE TABLE app.late (a INT, s ${QUOTIENT} STORED) ENGINE = Aria`,
@@ -142,7 +143,16 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       return existsSync(checkpointFileOf(memberDirectory)) ? null : true;
     });
     const [problem] = await reported("GENERATED_VALUES_DIFFER late");
-    assert.match(problem?.remedy ?? "", /switch back/);
+    assert.match(problem?.remedy ?? "", /switch over/);
+    await waitForRow(
+      socketOf(replica),
+      "SELECT text FROM outlast.kept WHERE name = 'formerly generated'",
+      "app.late",
+    );
+    await primary.stop();
+    expectDone(await primary.perform({ kind: "reseed", source: replica.spec }, 120_000));
+    const inherited = join(mariadbLayout(primary.spec.memberDirectory).datadir, "outlast.uncompared");
+    assert.equal(await readFile(inherited, "utf8"), "former app.late\n");
     await rm(join(mariadbLayout(memberDirectory).datadir, "outlast.uncompared"));
     await reported();
   });

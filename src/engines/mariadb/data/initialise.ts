@@ -41,6 +41,7 @@ import { requireCredentials, writeReplicationSource, writeUserConfig } from "../
 import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
+import { recordInheritedTables } from "../status/formerly-generated.ts";
 import { readStoredTexts } from "../replication/stored-texts.ts";
 import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
@@ -285,6 +286,9 @@ async function clone(
         const engineCheck = await requireSameEngines(context, connections, dumped.value.tables);
         if (engineCheck.kind !== "done") return engineCheck;
         const changedColumns = await findChangedColumns(connections, dumped.value.checksums, serverSignal);
+        const storedTexts = await readStoredTexts(connections, serverSignal);
+        if (storedTexts.kind !== "done") return storedTexts;
+        await recordInheritedTables(stagingDirectory, storedTexts.value);
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
         if (positioned.kind !== "done") return positioned;

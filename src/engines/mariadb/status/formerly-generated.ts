@@ -3,7 +3,7 @@
 // tables for which that happened before they were noticed (redefined-tables.ts).
 //
 // The list is a file in the data directory, so a clone replaces it together with the values that it describes. A promoted member
-// keeps reporting it, because the former primary has the original values and no list.
+// keeps reporting it, because the former primary has the original values and no list. Its clones inherit the list.
 import { join } from "node:path";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -13,6 +13,7 @@ import type { MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import type { MariadbRow } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
+import type { StoredTexts } from "../replication/stored-texts.ts";
 import { checkpointFileOf, findRedefinedTables, type RedefinitionSearch } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
@@ -31,8 +32,8 @@ export interface FormerlyGeneratedTables {
   ): Promise<void>;
   /** Call it at the start of a pass. Returns whether it succeeded. */
   searchBinlog(search: RedefinitionSearch): Promise<boolean>;
-  /** Reads the file without changing it, and returns whether it has a table to report. `isUnsearched` keeps a failed search reported. */
-  reload(isUnsearched: boolean): Promise<boolean>;
+  /** Reads the file without changing it, and returns the tables to report. `isUnsearched` keeps a failed search reported. */
+  reload(isUnsearched: boolean): Promise<readonly string[]>;
   problems(isPrimary: boolean): SiteProblem[];
 }
 
@@ -40,6 +41,20 @@ const existsQuery = (name: string): string =>
   `SELECT 1 FROM information_schema.TABLES WHERE CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = BINARY ${mariadbLiteral(name)}`;
 const namesWith = (prefix: string, text: string): string[] =>
   text.split("\n").flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
+
+/** The name in outlast.kept under which a primary leaves its former tables for clones, one per line. */
+export const INHERITED_TABLES = "formerly generated";
+
+/** `storedTexts` are those of the loaded clone. */
+export async function recordInheritedTables(
+  stagingDirectory: string,
+  storedTexts: StoredTexts,
+): Promise<void> {
+  const lines = (storedTexts.get(INHERITED_TABLES) ?? "")
+    .split("\n")
+    .flatMap((name) => (name === "" ? [] : `${FORMER}${name}\n`));
+  if (lines.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), lines.join(""));
+}
 
 export function formerlyGeneratedTables(
   member: Pick<MemberSpec, "name" | "address" | "memberDirectory">,
@@ -102,15 +117,15 @@ export function formerlyGeneratedTables(
       former = namesWith(FORMER, (await readText(file)) ?? "");
       failure = null;
       if (!isUnsearched) searchFailure = { count: 0, cause: "" };
-      return former.length > 0;
+      return former;
     },
     problems(isPrimary) {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
-        `${site} may still have other values than ${isPrimary ? "the former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
+        `${site} may still have other values than ${isPrimary ? "a former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         isPrimary
-          ? `to keep the original values, switch back to the former primary; to keep those of ${site}, reinitialise every other site, then remove ${file}`
-          : `reinitialise any site that was cloned while ${site} was the primary, then run 'outlast reinitialise ${site} --reason TEXT', before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
+          ? `to keep the original values, switch over to a site that has them and does not report this; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
+          : `if the primary reports this too, follow its remedy; otherwise run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(
         "CHECK_FAILED",

@@ -93,10 +93,11 @@ async function watchAsPrimary(
   signal: AbortSignal,
 ): Promise<void> {
   findings.differences.clear();
-  await using pool = startMariadbAgentPool(member, 1, SESSION);
+  await using pool = startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
   const list = (text: string) => queryWithin(pool, withoutTimeLimit(text), LIST_MAX_MS, signal);
   await watchPrimaryTables(
     { ...findings, list, query: list, signal },
+    pool,
     checkpointFileOf(member.memberDirectory),
     clock,
   );

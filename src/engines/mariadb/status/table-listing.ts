@@ -3,8 +3,13 @@
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileSize, removeTree } from "../../../platform/runtime/files/files.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
-import type { FormerlyGeneratedTables } from "./formerly-generated.ts";
+import type { MariadbPool } from "../connection/pool.ts";
+import { runStatements } from "../../shared/run-statements.ts";
+import { readStoredTexts } from "../replication/stored-texts.ts";
+import { storeTextStatements } from "../schema.ts";
+import { type FormerlyGeneratedTables, INHERITED_TABLES } from "./formerly-generated.ts";
 import { readStoredTableList } from "./redefined-tables.ts";
 import { type TableName, USER_TABLES_SQL } from "./row-ranges.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
@@ -52,12 +57,28 @@ export async function listTables({
   return { compared, isSearched };
 }
 
+/** Returns whether the row is current. The session must not be logged, so that a primary which is being demoted cannot diverge. */
+async function leaveForClones(
+  unlogged: MariadbPool,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const stored = await readStoredTexts(unlogged, signal);
+  if (stored.kind !== "done") return false;
+  const text = names.join("\n");
+  if ((stored.value.get(INHERITED_TABLES) ?? "") === text) return true;
+  // Only the last statement runs, because replicas would lack a table that this session created.
+  const statements = storeTextStatements(INHERITED_TABLES, text).slice(-1);
+  return (await runStatements(unlogged, statements, signal)).kind === "done";
+}
+
 /**
  * Searches what a primary applied just before its promotion, and then follows its list of tables until an operator removes it. The checkpoint
  * is removed, because its binlog file may have expired by the time that this member is a replica again.
  */
 export async function watchPrimaryTables(
   listing: TableListing,
+  unlogged: MariadbPool,
   checkpointFile: string,
   clock: Clock,
 ): Promise<void> {
@@ -65,7 +86,11 @@ export async function watchPrimaryTables(
   const hasCheckpoint = async () => (await fileSize(checkpointFile)) !== null;
   while (!signal.aborted) {
     const isUnsearched = await hasCheckpoint();
-    if (!(await formerlyGenerated.reload(isUnsearched)) && !isUnsearched) return;
+    const names = await formerlyGenerated.reload(isUnsearched);
+    const isLeft = await withTimeout(PRIMARY_POLL_MS, signal, (deadline) =>
+      leaveForClones(unlogged, names, deadline),
+    );
+    if (isLeft && names.length === 0 && !isUnsearched) return;
     await clock.sleep(PRIMARY_POLL_MS, signal);
     if (signal.aborted || !(await hasCheckpoint())) continue;
     if ((await listTables(listing).catch(nullIfQueryFailed))?.isSearched === true)
