@@ -23,7 +23,6 @@ export interface TableListing {
   readonly signal: AbortSignal;
 }
 
-/** This also keeps the first listing out of the failover. */
 const PRIMARY_POLL_MS = 10_000;
 
 export const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
@@ -83,17 +82,16 @@ export async function watchPrimaryTables(
   clock: Clock,
 ): Promise<void> {
   const { formerlyGenerated, signal } = listing;
-  const hasCheckpoint = async () => (await fileSize(checkpointFile)) !== null;
   while (!signal.aborted) {
-    const isUnsearched = await hasCheckpoint();
+    const isUnsearched = (await fileSize(checkpointFile)) !== null;
     const names = await formerlyGenerated.reload(isUnsearched);
     const isLeft = await withTimeout(PRIMARY_POLL_MS, signal, (deadline) =>
       leaveForClones(unlogged, names, deadline),
     );
     if (isLeft && names.length === 0 && !isUnsearched) return;
-    await clock.sleep(PRIMARY_POLL_MS, signal);
-    if (signal.aborted || !(await hasCheckpoint())) continue;
-    if ((await listTables(listing).catch(nullIfQueryFailed))?.isSearched === true)
+    // This does not wait for the failover to end, because a clone may start at once.
+    if (isUnsearched && (await listTables(listing).catch(nullIfQueryFailed))?.isSearched === true)
       await removeTree(checkpointFile);
+    else await clock.sleep(PRIMARY_POLL_MS, signal);
   }
 }
