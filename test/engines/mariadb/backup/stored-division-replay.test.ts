@@ -11,9 +11,12 @@ const SPATIAL = DIVIDING.replace(
   "KEY k (n)",
   "g point NOT NULL DEFAULT point(0, 0), SPATIAL KEY (g), t text, FULLTEXT (t), FULLTEXT (x)",
 );
+/** The row is written with the default precision, because MariaDB 11.8 would otherwise replay the INSERT with another result too. */
 const create = (table: string, definition = DIVIDING) => [
+  "SET @precision = @@div_precision_increment, div_precision_increment = DEFAULT",
   `CREATE TABLE ${table} ${definition}`,
   `INSERT INTO ${table} (n) VALUES (1)`,
+  "SET div_precision_increment = @precision",
 ];
 const rebuild = (table: string) => `ALTER TABLE ${table} FORCE, ALGORITHM = COPY`;
 
@@ -61,11 +64,9 @@ test("every table whose stored division a statement recomputes is reported once"
     ],
   );
   assert.deepEqual(reported, "altered copied indexed optimized renamed repaired unindexed č".split(" "));
-  // REPAIR TABLE leaves the rows of this intact table alone.
-  assert.deepEqual(
-    different,
-    reported.filter((table) => table !== "repaired"),
-  );
+  // REPAIR TABLE rebuilds this intact table on MariaDB 11.8, but not on 10.11.
+  const isRebuilt = (table: string) => table !== "repaired";
+  assert.deepEqual(different.filter(isRebuilt), reported.filter(isRebuilt));
 });
 
 test("a stored column that takes its quotient from a virtual one is reported", async () => {

@@ -31,7 +31,6 @@ const NOT_USING_SYSTEM_ZONE = [
   "INSERT INTO shop.e (dt) VALUES (now())", // The COMMIT of this engine is a statement that names the zone.
   "analyze table shop.a persistent for all", // The server marks this too.
   "CREATE TABLE shop.f (ts timestamp NULL, local datetime AS (ts) STORED)",
-  "INSERT INTO shop.f (ts) VALUES (now())",
   "SET time_zone = '+05:00'",
   "ALTER TABLE shop.b MODIFY ts datetime COMMENT 'SYSTEM'",
 ];
@@ -93,7 +92,12 @@ test("DDL that used the system time zone is reported unless the restore has a zo
 test("other DDL is not reported in any zone, also if none was recorded", async () => {
   useZone("Europe/Berlin");
   await using server = await startServer();
-  const records = await archive(server, "neutral", NOT_USING_SYSTEM_ZONE);
+  // Later versions compute this row's stored column again, in the restore's zone (generated-value-replay.test.ts).
+  const [{ version } = {}] = await server.sql("SELECT @@version AS version");
+  const generating = String(version).startsWith("10.11.")
+    ? ["SET time_zone = SYSTEM", "INSERT INTO shop.f (ts) VALUES (now())"]
+    : [];
+  const records = await archive(server, "neutral", [...NOT_USING_SYSTEM_ZONE, ...generating]);
   for (const each of [records, asEarlierRelease(records)])
     assert.deepEqual(await restoreIn("Asia/Tokyo", each, server), EXACT);
 });
