@@ -156,4 +156,19 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     await rm(join(mariadbLayout(memberDirectory).datadir, "outlast.uncompared"));
     await reported();
   });
+
+  test("a clone inherits the tables that its source finds after the snapshot", async () => {
+    const row = "outlast.kept WHERE name = 'formerly generated'";
+    await waitForRow(socketOf(replica), `SELECT COUNT(*) FROM ${row} AND text = ''`, "1");
+    const { datadir } = mariadbLayout(primary.spec.memberDirectory);
+    const cloned = primary.perform({ kind: "reseed", source: replica.spec }, 120_000);
+    await cluster.until("the dump has ended", WITHIN_MS, async () => existsSync(`${datadir}.new`) || null);
+    await sql(
+      replica,
+      "SET sql_log_bin = 0",
+      "REPLACE outlast.kept VALUES ('formerly generated', 'app.slow')",
+    );
+    expectDone(await cloned);
+    assert.equal(await readFile(join(datadir, "outlast.uncompared"), "utf8"), "former app.slow\n");
+  });
 });

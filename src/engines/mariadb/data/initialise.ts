@@ -14,6 +14,7 @@ import {
 } from "../../../platform/runtime/files/files.ts";
 import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { newId } from "../../../platform/runtime/random.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { TransferProgress, MemberSpec, ActionProof, MemberAddress } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { listKeptDirectories } from "../../shared/clone-space.ts";
@@ -42,7 +43,7 @@ import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
 import { recordInheritedTables } from "../status/formerly-generated.ts";
-import { readStoredTexts } from "../replication/stored-texts.ts";
+import { readStoredTexts, type StoredTexts } from "../replication/stored-texts.ts";
 import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
@@ -238,9 +239,9 @@ async function clone(
     (await listKeptDirectories(member.memberDirectory)).length > 0;
   try {
     if (member.hasUserDatabases === true) {
-      const sourceSettings = await readSourceSettings(member, source, signal);
-      if (sourceSettings.kind !== "done") return sourceSettings;
-      await writeUserConfig(member, sourceSettings.value);
+      const sourceTexts = await readSourceTexts(member, source, signal);
+      if (sourceTexts.kind !== "done") return sourceTexts;
+      await writeUserConfig(member, storedUserSettings(sourceTexts.value));
       const innodbCheck = await refuseSharedInnodbFiles(context);
       if (innodbCheck.kind !== "done") return innodbCheck;
     }
@@ -288,7 +289,13 @@ async function clone(
         const changedColumns = await findChangedColumns(connections, dumped.value.checksums, serverSignal);
         const storedTexts = await readStoredTexts(connections, serverSignal);
         if (storedTexts.kind !== "done") return storedTexts;
-        await recordInheritedTables(stagingDirectory, storedTexts.value);
+        // A source that had just been promoted was still searching its binlog at the snapshot. Losing it now must not fail the clone.
+        const current =
+          member.hasUserDatabases === true ? await readSourceTexts(member, source, serverSignal) : null;
+        await recordInheritedTables(stagingDirectory, [
+          storedTexts.value,
+          ...(current?.kind === "done" ? [current.value] : []),
+        ]);
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
         if (positioned.kind !== "done") return positioned;
@@ -344,15 +351,15 @@ export async function installLoadedData(
   });
 }
 
-/** Fetches the source's user settings, for a site that has none yet. */
-async function readSourceSettings(
+const SOURCE_QUERY_MAX_MS = 30_000;
+
+async function readSourceTexts(
   member: MemberSpec,
   source: MemberAddress,
   signal: AbortSignal,
-): Promise<Outcome<string | undefined>> {
+): Promise<Outcome<StoredTexts>> {
   await using connections = startMariadbAgentPool(mariadbPeerOptions(member, source), 1);
-  const storedTexts = await readStoredTexts(connections, signal);
-  return storedTexts.kind === "done" ? done(storedUserSettings(storedTexts.value)) : storedTexts;
+  return await withTimeout(SOURCE_QUERY_MAX_MS, signal, (deadline) => readStoredTexts(connections, deadline));
 }
 
 /** Starts the binlog at the clone's position, so that a replica that later requests older events gets an error. */

@@ -45,14 +45,13 @@ const namesWith = (prefix: string, text: string): string[] =>
 /** The name in outlast.kept under which a primary leaves its former tables for clones, one per line. */
 export const INHERITED_TABLES = "formerly generated";
 
-/** `storedTexts` are those of the loaded clone. */
+/** `readings` are the source's stored texts at different times of the clone. */
 export async function recordInheritedTables(
   stagingDirectory: string,
-  storedTexts: StoredTexts,
+  readings: readonly StoredTexts[],
 ): Promise<void> {
-  const lines = (storedTexts.get(INHERITED_TABLES) ?? "")
-    .split("\n")
-    .flatMap((name) => (name === "" ? [] : `${FORMER}${name}\n`));
+  const names = new Set(readings.flatMap((texts) => texts.get(INHERITED_TABLES)?.split("\n") ?? []));
+  const lines = [...names].flatMap((name) => (name === "" ? [] : `${FORMER}${name}\n`));
   if (lines.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), lines.join(""));
 }
 
@@ -124,7 +123,7 @@ export function formerlyGeneratedTables(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than ${isPrimary ? "a former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         isPrimary
-          ? `to keep the original values, switch over to a site that has them and does not report this; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
+          ? `to keep the original values, switch over to a site that does not report this and has not been cloned from ${site}; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
           : `if the primary reports this too, follow its remedy; otherwise run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(
