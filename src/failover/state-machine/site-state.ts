@@ -60,6 +60,8 @@ export interface MemberReport {
   readonly isLogUnverified?: true;
   /** A standby with writes of its own, which `logHistory` leaves out. */
   readonly hasDiverged?: true;
+  /** Its data differs from the primary's, and either may be the right one. */
+  readonly hasOtherRows?: true;
   /** The epoch in which the member's peer found that it had lost flushed writes. */
   readonly revertedEpoch?: number;
   /** Never decreases, unless the member loses flushed writes (reverted.ts). */

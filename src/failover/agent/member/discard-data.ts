@@ -123,6 +123,7 @@ export const isPlainStandby = ({ member, view }: FailoverState): boolean =>
   member.followedEpoch !== null &&
   member.followedEpoch === view?.epoch?.value.epoch &&
   member.hasDiverged !== true &&
+  member.hasOtherRows !== true &&
   member.promotionLimit !== "unpromotable";
 
 /** Removes a withdrawn member's data, or moves it aside if it may be unique. Returns what was done. */

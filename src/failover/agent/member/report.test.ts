@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import { chooseAttachMethod, logHistoryOf, memberReport } from "./report.ts";
 import type { AgentMetadata } from "./metadata.ts";
@@ -52,6 +53,16 @@ test("a log's branches are named by its epochs, and each ends where the next beg
     { branch: 4, upTo: 450 },
   ]);
   assert.deepEqual(logHistoryOf(view({ epochs: [], flushed: 90 })), [{ branch: 0, upTo: 90 }]);
+});
+
+test("a standby whose rows differ from the primary's says so, and other problems do not count", () => {
+  const hasOtherRows = (problem: SiteProblem) => {
+    const observed = seen(view({}));
+    const value = { ...observed.value, problems: [problem] };
+    return memberReport({ ...observed, value }, metadataFile, "p").hasOtherRows;
+  };
+  assert.equal(hasOtherRows(impairmentProblem("REPLICA_DIVERGED", "other rows", "reinitialise")), true);
+  assert.equal(hasOtherRows(warningProblem("CHECK_FAILED", "no answer", "reload")), undefined);
 });
 
 test("a member that is still replaying is reported as down, because the end of its log is unknown", () => {

@@ -74,6 +74,7 @@ export function memberReport(
   const promotion =
     !replication.inRecovery && promoted !== null && promoted.process === process ? promoted : null;
   const counters = replication.flushCounters;
+  const problems = (observed.kind === "known" ? observed.value.problems : undefined) ?? [];
   return {
     role: replication.inRecovery ? "standby" : "primary",
     sealedEpoch,
@@ -83,6 +84,7 @@ export function memberReport(
       replication.replaying && replication.delay?.endKnown === false ? [] : logHistoryOf(replication),
     ...(replication.delay === undefined ? {} : { isDelayed: true }),
     ...(replication.diverged === true ? { hasDiverged: true } : {}),
+    ...(problems.some(({ code }) => code === "REPLICA_DIVERGED") ? { hasOtherRows: true } : {}),
     ...(replication.revertedEpoch === undefined ? {} : { revertedEpoch: replication.revertedEpoch }),
     attachedEpoch: metadata.mayHaveDiscardedWrites ? metadata.sealedEpoch : (metadata.attached?.epoch ?? 0),
     ...(counters === undefined

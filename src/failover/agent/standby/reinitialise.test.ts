@@ -66,7 +66,7 @@ test("a failover ends the clone, and the old data is then kept even without spac
 });
 
 test("data with writes of its own is set aside instead of replaced", async () => {
-  for (const member of [{ hasDiverged: true }, { promotionLimit: "unpromotable" }]) {
+  for (const member of [{ hasDiverged: true }, { hasOtherRows: true }, { promotionLimit: "unpromotable" }]) {
     const site = standby(() => assert.fail("cloned over the data"), member);
     await site.reinitialise("1-x");
     assert.deepEqual(site.done, ["set aside", "start"]);
