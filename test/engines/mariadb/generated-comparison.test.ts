@@ -153,7 +153,28 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     expectDone(await primary.perform({ kind: "reseed", source: replica.spec }, 120_000));
     const inherited = join(mariadbLayout(primary.spec.memberDirectory).datadir, "outlast.uncompared");
     assert.equal(await readFile(inherited, "utf8"), "former app.late\n");
-    await rm(join(mariadbLayout(memberDirectory).datadir, "outlast.uncompared"));
+  });
+
+  test("equal rows do not clear a table on a clone while its source reports that table", async () => {
+    const clone = primary;
+    await clone.start("existing");
+    await waitUntilResponding(clone);
+    expectDone(await clone.perform({ kind: "follow", source: replica.spec }));
+    await sql(
+      replica,
+      "ALTER TABLE app.late ENGINE = InnoDB",
+      "CREATE TABLE app.later (a INT PRIMARY KEY)",
+      "SET sql_log_bin = 0",
+      "INSERT INTO app.later VALUES (1)",
+    );
+    // Tables are compared in the order of their names, so this difference is found after app.late has been compared.
+    const problems = await cluster.until("app.later has been compared", WITHIN_MS, async () => {
+      const { problems: found = [] } = await waitUntilResponding(clone);
+      return found.some(({ code }) => code === "REPLICA_DIVERGED") ? found : null;
+    });
+    assert.match(problems.find(({ code }) => code === "GENERATED_VALUES_DIFFER")?.cause ?? "", /app\.late$/);
+    await clone.stop();
+    await rm(join(mariadbLayout(replica.spec.memberDirectory).datadir, "outlast.uncompared"));
     await reported();
   });
 

@@ -14,7 +14,7 @@ import type { DumpSnapshot, DumpSource, OmittedView } from "../backup/base/consi
 import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.ts";
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
 import type { ColumnChecksum } from "../backup/base/column-checksums.ts";
-import { binlogFileNumber, encodeBinlogPosition } from "../backup/binlog/position.ts";
+import { readBinlogEnd } from "../status/applied-statements.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
 import { withExactEvents } from "../backup/restore/event-time-zones.ts";
 import { readMariadbPassword } from "../connection/credentials.ts";
@@ -176,12 +176,8 @@ async function connectToSource(
   const client = await connect();
   const query = async (text: string) => orThrow(await queryMysql(client, { text }, signal, where)).rows;
   await query(SESSION);
-  /** SHOW MASTER STATUS would block while commits wait for a standby, which may be the one being cloned. */
   async function sample() {
-    const rows = await query("SHOW GLOBAL STATUS LIKE 'Binlog_snapshot_%'");
-    const value = (name: string) => String(rows.find((row) => row["Variable_name"] === name)?.["Value"]);
-    const file = binlogFileNumber(value("Binlog_snapshot_file")) ?? 0;
-    const position = encodeBinlogPosition({ file, offset: Number(value("Binlog_snapshot_position")) });
+    const position = await readBinlogEnd(query);
     const seenMs = Date.parse(clock.wall());
     return { position, afterMs: seenMs, seenMs };
   }

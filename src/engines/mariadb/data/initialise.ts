@@ -289,13 +289,11 @@ async function clone(
         const changedColumns = await findChangedColumns(connections, dumped.value.checksums, serverSignal);
         const storedTexts = await readStoredTexts(connections, serverSignal);
         if (storedTexts.kind !== "done") return storedTexts;
-        // A source that had just been promoted was still searching its binlog at the snapshot. Losing it now must not fail the clone.
+        // Losing the source now must not fail the clone.
         const current =
           member.hasUserDatabases === true ? await readSourceTexts(member, source, serverSignal) : null;
-        await recordInheritedTables(stagingDirectory, [
-          storedTexts.value,
-          ...(current?.kind === "done" ? [current.value] : []),
-        ]);
+        const currentTexts = current?.kind === "done" ? current.value : null;
+        await recordInheritedTables(stagingDirectory, storedTexts.value, currentTexts);
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
         if (positioned.kind !== "done") return positioned;
@@ -351,7 +349,7 @@ export async function installLoadedData(
   });
 }
 
-const SOURCE_QUERY_MAX_MS = 30_000;
+const SOURCE_QUERY_MAX_MS = 60_000;
 
 async function readSourceTexts(
   member: MemberSpec,

@@ -24,10 +24,15 @@ const FIRST_EVENT_AT = 4;
 /** SHOW BINLOG EVENTS prints the session's default database and flags such as foreign_key_checks before the statement. */
 const PRINTED_STATEMENT = /^(?:use (`(?:[^`]|``)+`|\S+); )?(?:set [\w@=, ]+; )?(.*)$/s;
 
-/** Returns the end of the server's binlog, encoded as in backup/binlog/position.ts. */
+/**
+ * Returns the end of the server's binlog, encoded as in backup/binlog/position.ts. SHOW MASTER STATUS would block while commits wait for a
+ * standby, which may be one that is being cloned.
+ */
 export async function readBinlogEnd(query: MariadbRowQuery): Promise<number> {
-  const [{ File: name, Position: offset } = {}] = await query("SHOW MASTER STATUS");
-  return encodeBinlogPosition({ file: binlogFileNumber(String(name)) ?? 0, offset: Number(offset ?? 0) });
+  const rows = await query("SHOW GLOBAL STATUS LIKE 'Binlog_snapshot_%'");
+  const value = (name: string) => String(rows.find((row) => row["Variable_name"] === name)?.["Value"]);
+  const file = binlogFileNumber(value("Binlog_snapshot_file")) ?? 0;
+  return encodeBinlogPosition({ file, offset: Number(value("Binlog_snapshot_position")) });
 }
 
 /** This is much slower than reading the file, but only the server can decrypt one. */

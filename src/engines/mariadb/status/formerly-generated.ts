@@ -3,7 +3,8 @@
 // tables for which that happened before they were noticed (redefined-tables.ts).
 //
 // The list is a file in the data directory, so a clone replaces it together with the values that it describes. A promoted member
-// keeps reporting it, because the former primary has the original values and no list. Its clones inherit the list.
+// keeps reporting it, because the former primary has the original values and no list. Its clones inherit the list, and
+// a comparison with it clears nothing that is on the list.
 import { join } from "node:path";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -32,6 +33,9 @@ export interface FormerlyGeneratedTables {
   ): Promise<void>;
   /** Call it at the start of a pass. Returns whether it succeeded. */
   searchBinlog(search: RedefinitionSearch): Promise<boolean>;
+  /** For a search that could not begin. */
+  recordFailedSearch(cause: string): void;
+  isFormer(name: string): boolean;
   /** Reads the file without changing it, and returns the tables to report. `isUnsearched` keeps a failed search reported. */
   reload(isUnsearched: boolean): Promise<readonly string[]>;
   problems(isPrimary: boolean): SiteProblem[];
@@ -45,13 +49,23 @@ const namesWith = (prefix: string, text: string): string[] =>
 /** The name in outlast.kept under which a primary leaves its former tables for clones, one per line. */
 export const INHERITED_TABLES = "formerly generated";
 
-/** `readings` are the source's stored texts at different times of the clone. */
+/** Stands for the tables that a promoted member has yet to find in its binlog. */
+export const UNKNOWN_TABLES = "*.*";
+
+export const inheritedTablesOf = (texts: StoredTexts): string[] =>
+  (texts.get(INHERITED_TABLES) ?? "").split("\n").filter((name) => name !== "");
+
+/** `atEnd` are the source's texts after the load, when a search that was running at the snapshot has normally ended. Null if it did not answer. */
 export async function recordInheritedTables(
   stagingDirectory: string,
-  readings: readonly StoredTexts[],
+  atSnapshot: StoredTexts,
+  atEnd: StoredTexts | null,
 ): Promise<void> {
-  const names = new Set(readings.flatMap((texts) => texts.get(INHERITED_TABLES)?.split("\n") ?? []));
-  const lines = [...names].flatMap((name) => (name === "" ? [] : `${FORMER}${name}\n`));
+  const names = new Set([
+    ...inheritedTablesOf(atSnapshot).filter((name) => name !== UNKNOWN_TABLES),
+    ...inheritedTablesOf(atEnd ?? atSnapshot),
+  ]);
+  const lines = [...names].map((name) => `${FORMER}${name}\n`);
   if (lines.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), lines.join(""));
 }
 
@@ -64,6 +78,10 @@ export function formerlyGeneratedTables(
   let former: readonly string[] = [];
   let failure: SiteProblem | null = null;
   let searchFailure = { count: 0, cause: "" };
+
+  function recordFailedSearch(cause: string): void {
+    searchFailure = { count: searchFailure.count + 1, cause };
+  }
 
   async function rewrite(
     query: Parameters<FormerlyGeneratedTables["update"]>[0],
@@ -107,11 +125,12 @@ export function formerlyGeneratedTables(
         searchFailure = { count: 0, cause: "" };
         return true;
       } catch (cause) {
-        if (!search.signal.aborted)
-          searchFailure = { count: searchFailure.count + 1, cause: errorMessage(cause) };
+        if (!search.signal.aborted) recordFailedSearch(errorMessage(cause));
         return false;
       }
     },
+    recordFailedSearch,
+    isFormer: (name) => former.includes(name),
     async reload(isUnsearched) {
       former = namesWith(FORMER, (await readText(file)) ?? "");
       failure = null;
@@ -123,7 +142,7 @@ export function formerlyGeneratedTables(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than ${isPrimary ? "a former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         isPrimary
-          ? `to keep the original values, switch over to a site that does not report this and has not been cloned from ${site}; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
+          ? `to keep the original values, switch over to the former primary if it has not been cloned since, or copy the rows from it if it reports REPLICA_DIVERGED; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
           : `if the primary reports this too, follow its remedy; otherwise run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(

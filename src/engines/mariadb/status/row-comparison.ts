@@ -31,8 +31,14 @@ import {
   type TableName,
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
-import { type FormerlyGeneratedTables, formerlyGeneratedTables } from "./formerly-generated.ts";
+import {
+  type FormerlyGeneratedTables,
+  formerlyGeneratedTables,
+  inheritedTablesOf,
+  UNKNOWN_TABLES,
+} from "./formerly-generated.ts";
 import { checkpointFileOf } from "./redefined-tables.ts";
+import { readStoredTexts } from "../replication/stored-texts.ts";
 import { listTables, nameOf, nullIfQueryFailed, watchPrimaryTables } from "./table-listing.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
@@ -89,6 +95,7 @@ const withoutTimeLimit = (text: string): string => `SET STATEMENT max_statement_
 async function watchAsPrimary(
   member: MemberSpec,
   findings: Findings,
+  wasReplica: boolean,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -97,9 +104,7 @@ async function watchAsPrimary(
   const list = (text: string) => queryWithin(pool, withoutTimeLimit(text), LIST_MAX_MS, signal);
   await watchPrimaryTables(
     { ...findings, list, query: list, signal },
-    pool,
-    checkpointFileOf(member.memberDirectory),
-    clock,
+    { unlogged: pool, checkpointFile: checkpointFileOf(member.memberDirectory), wasReplica, clock },
   );
 }
 
@@ -198,14 +203,22 @@ async function compareRows(
     return range !== undefined && (hasGeneratedColumns(table) || !isGeneratedOnly(range));
   }
 
+  /** Equal rows prove nothing if the primary may have other values than its predecessor. */
+  async function isListedByPrimary(name: string): Promise<boolean> {
+    const texts = await withTimeout(QUERY_MAX_MS, signal, (deadline) => readStoredTexts(primary, deadline));
+    return inheritedTablesOf(orThrow(texts)).some((listed) => listed === name || listed === UNKNOWN_TABLES);
+  }
+
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
     const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
     if (signal.aborted) return;
     uncompared.recordTable(nameOf(table), result);
-    if (result === "complete") await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
-    else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
+    if (result === "complete") {
+      if (formerlyGenerated.isFormer(nameOf(table)) && (await isListedByPrimary(nameOf(table)))) return;
+      await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
+    } else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
       await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
   }
 
@@ -280,6 +293,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
   const formerlyGenerated = formerlyGeneratedTables(member, uncompared);
   let current: { readonly leader: string | null; readonly stop: AbortController } | null = null;
   let running = Promise.resolve();
+  let hasFollowed = false;
   let failure: string | null = null;
 
   function compareWith(leader: string | null): void {
@@ -291,7 +305,9 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       .then(async () => {
         failure = null;
         const findings = { differences, uncompared, formerlyGenerated };
-        if (leader === member.name) await watchAsPrimary(member, findings, clock, stop.signal);
+        const isPromoted = hasFollowed;
+        if (source !== undefined) hasFollowed = leader !== member.name;
+        if (leader === member.name) await watchAsPrimary(member, findings, isPromoted, clock, stop.signal);
         else if (source !== undefined) await compareRows(member, source, findings, clock, stop.signal);
       })
       .catch((cause: Error) => void (failure = cause.message));
@@ -307,7 +323,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     impairmentProblem(
       "REPLICA_DIVERGED",
       `${member.name} has other rows than the primary, for example after a write with sql_log_bin = 0 on either of them: ${listSomeNames(tables)}`,
-      `copy any rows that only ${member.name} has to a file, then run 'outlast reinitialise ${member.name} --reason TEXT'`,
+      `copy any rows that only ${member.name} has to a file, then run 'outlast reinitialise ${member.name} --reason TEXT', which sets the old data aside`,
     );
   const failureProblem = (cause: string) =>
     warningProblem("CHECK_FAILED", `cannot compare rows with the primary: ${cause}`, "reload the agent");

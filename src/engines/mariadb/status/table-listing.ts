@@ -2,14 +2,14 @@
 // whose generated values may differ.
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { fileSize, removeTree } from "../../../platform/runtime/files/files.ts";
+import { fileSize, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { readStoredTexts } from "../replication/stored-texts.ts";
 import { storeTextStatements } from "../schema.ts";
-import { type FormerlyGeneratedTables, INHERITED_TABLES } from "./formerly-generated.ts";
+import { type FormerlyGeneratedTables, INHERITED_TABLES, UNKNOWN_TABLES } from "./formerly-generated.ts";
 import { readStoredTableList } from "./redefined-tables.ts";
 import { type TableName, USER_TABLES_SQL } from "./row-ranges.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
@@ -32,14 +32,18 @@ export function nullIfQueryFailed(cause: unknown): null {
   throw cause;
 }
 
-/** Returns the tables that can be compared, and whether the binlog has been searched. */
+/** Returns the tables that can be compared, and whether the stored columns have been listed and the binlog searched. */
 export async function listTables({
   uncompared,
   formerlyGenerated,
   list,
   query,
   signal,
-}: TableListing): Promise<{ readonly compared: readonly TableName[]; readonly isSearched: boolean }> {
+}: TableListing): Promise<{
+  readonly compared: readonly TableName[];
+  readonly isListed: boolean;
+  readonly isSearched: boolean;
+}> {
   // The rows are compared anyway, and `uncompared` reports a list that keeps failing.
   const stored = await readStoredTableList(list).catch(nullIfQueryFailed);
   const rows = await list(USER_TABLES_SQL);
@@ -53,7 +57,7 @@ export async function listTables({
   const tables = rows.map(({ db, name }) => ({ database: String(db), table: String(name) }));
   const isSearched =
     stored !== null && (await formerlyGenerated.searchBinlog({ list: stored, tables, query, signal }));
-  return { compared, isSearched };
+  return { compared, isListed: stored !== null, isSearched };
 }
 
 /** Returns whether the row is current. The session must not be logged, so that a primary which is being demoted cannot diverge. */
@@ -71,27 +75,46 @@ async function leaveForClones(
   return (await runStatements(unlogged, statements, signal)).kind === "done";
 }
 
+/** Returns whether the binlog has been searched. A primary does not report `uncompared`, so a failed listing counts as a failed search. */
+async function searchAsPrimary(listing: TableListing): Promise<boolean> {
+  const { formerlyGenerated, signal } = listing;
+  const listed = await listTables(listing).catch(nullIfQueryFailed);
+  if (listed?.isListed !== true && !signal.aborted)
+    formerlyGenerated.recordFailedSearch("its tables cannot be listed");
+  return listed?.isSearched === true;
+}
+
+export interface PrimaryWatch {
+  readonly unlogged: MariadbPool;
+  readonly checkpointFile: string;
+  /** A replica may be promoted before its first search has left a checkpoint. */
+  readonly wasReplica: boolean;
+  readonly clock: Clock;
+}
+
 /**
  * Searches what a primary applied just before its promotion, and then follows its list of tables until an operator removes it. The checkpoint
  * is removed, because its binlog file may have expired by the time that this member is a replica again.
  */
 export async function watchPrimaryTables(
   listing: TableListing,
-  unlogged: MariadbPool,
-  checkpointFile: string,
-  clock: Clock,
+  { unlogged, checkpointFile, wasReplica, clock }: PrimaryWatch,
 ): Promise<void> {
   const { formerlyGenerated, signal } = listing;
+  // An empty checkpoint has no position, and lets both a restart and the remedy of a failed search work as usual.
+  if (wasReplica && (await fileSize(checkpointFile)) === null) await writeFileAtomic(checkpointFile, "");
   while (!signal.aborted) {
     const isUnsearched = (await fileSize(checkpointFile)) !== null;
-    const names = await formerlyGenerated.reload(isUnsearched);
+    const names = [
+      ...(await formerlyGenerated.reload(isUnsearched)),
+      ...(isUnsearched ? [UNKNOWN_TABLES] : []),
+    ];
     const isLeft = await withTimeout(PRIMARY_POLL_MS, signal, (deadline) =>
       leaveForClones(unlogged, names, deadline),
     );
-    if (isLeft && names.length === 0 && !isUnsearched) return;
+    if (isLeft && names.length === 0) return;
     // This does not wait for the failover to end, because a clone may start at once.
-    if (isUnsearched && (await listTables(listing).catch(nullIfQueryFailed))?.isSearched === true)
-      await removeTree(checkpointFile);
+    if (isUnsearched && (await searchAsPrimary(listing))) await removeTree(checkpointFile);
     else await clock.sleep(PRIMARY_POLL_MS, signal);
   }
 }
