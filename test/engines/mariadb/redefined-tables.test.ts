@@ -84,6 +84,19 @@ for (const [variant, settings] of Object.entries(BINLOG_VARIANTS))
     await Promise.all([assert.rejects(holder), server.sql(`KILL ${Number(ID)}`), altered]);
     assert.equal(await foundAfter(), "slow");
 
+    // The server may pair a new file's name with the previous file's offset.
+    const list = await readStoredTableList(query);
+    const before = { ...list.before, position: list.before.position + 1e9 };
+    await findRedefinedTables(
+      member,
+      { list: { ...list, before }, tables: [], query, signal },
+      async () => {},
+    );
+    assert.match(
+      await foundAfter(create("rotated"), makeOrdinary("rotated"), "FLUSH BINARY LOGS"),
+      /rotated/,
+    );
+
     const asPrimary = `SET server_id = ${serverIdOf(ADDRESS)}`;
     assert.equal(await foundAfter(asPrimary, create("own"), makeOrdinary("own")), "");
     assert.equal(await foundAfter("RESET MASTER", create("reset"), makeOrdinary("reset")), "reset");

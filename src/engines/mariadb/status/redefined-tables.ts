@@ -8,14 +8,14 @@
 // The ranges overlap, so a column that neither list has was both added and changed within one range. A range is read only if the
 // server may have run an ALTER TABLE in it.
 import { join } from "node:path";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { fileSize, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import { listStoredTables, type StoredTable } from "../backup/base/stored-tables.ts";
-import { decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
+import { binlogFileName, decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
 import type { NamedTable } from "../backup/binlog/rebuilt-tables.ts";
 import { tableKeyOf } from "../backup/findings/watched-tables.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
-import { mariadbLayout } from "../layout.ts";
+import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { appliedStatements, readBinlogEnd } from "./applied-statements.ts";
 import { storedColumnChanges } from "./stored-column-changes.ts";
 import { mayDifferOnReplica } from "./uncompared-tables.ts";
@@ -62,13 +62,23 @@ export interface RedefinitionSearch {
 export const checkpointFileOf = (memberDirectory: string): string =>
   join(mariadbLayout(memberDirectory).datadir, "outlast.examined");
 
+/** After DDL has filled a binlog file, MariaDB briefly reports the new file's name with the old file's offset (MYSQL_BIN_LOG::write). */
+async function withinFile(memberDirectory: string, position: number): Promise<number> {
+  const { file, offset } = decodeBinlogPosition(position);
+  const size = await fileSize(
+    join(mariadbLayout(memberDirectory).datadir, binlogFileName(BINLOG_NAME, file)),
+  );
+  return offset > (size ?? offset) ? encodeBinlogPosition({ file, offset: 0 }) : position;
+}
+
 /** If this or `record` throws, the next search reads the same statements again. */
 export async function findRedefinedTables(
   member: Pick<MemberSpec, "address" | "memberDirectory">,
   { list, tables, query, signal }: RedefinitionSearch,
   record: (tables: readonly NamedTable[]) => Promise<void>,
 ): Promise<void> {
-  const { before, after } = list;
+  const { after } = list;
+  const before = { ...list.before, position: await withinFile(member.memberDirectory, list.before.position) };
   const file = checkpointFileOf(member.memberDirectory);
   const text = (await readText(file)) ?? "";
   const [, position, alterCount, keys = ""] = CHECKPOINT.exec(text) ?? [];
