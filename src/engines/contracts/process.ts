@@ -97,4 +97,6 @@ export interface EngineProcess {
    * series cannot use that data.
    */
   readonly dataSeries?: (memberDirectory: string) => Promise<string | null>;
+  /** Whether the data was found to differ from its primary's in a way that the log does not show. The member may be stopped. */
+  readonly hasOtherRows?: (memberDirectory: string) => Promise<boolean>;
 }

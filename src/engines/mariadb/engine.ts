@@ -11,6 +11,7 @@ import { mariadbLaunch } from "./launch.ts";
 import { MARIADB_PORTS } from "./ports.ts";
 import { provisionMariadb } from "./provision.ts";
 import { attachReplicatedMariadb } from "./replication/actions.ts";
+import { hasRecordedDivergence } from "./status/recorded-differences.ts";
 import { attachMariadb } from "./status/attach.ts";
 import { startStandbyProgress } from "./status/standby-progress.ts";
 
@@ -24,6 +25,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
     removeData: removeMariadbData,
     setAside: setMariadbDataAside,
     dataSeries: readMariadbDataVersion,
+    hasOtherRows: hasRecordedDivergence,
     attach: (member) => attachMariadb(member, clock, startStandbyProgress(member, clock)),
     client: mariadbEngineClient,
     replication: {

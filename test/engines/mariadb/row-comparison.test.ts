@@ -1,8 +1,11 @@
 // Tests that a MariaDB replica reports rows that differ from its primary's, and nothing else.
 import assert from "node:assert/strict";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { createConnection } from "mysql2/promise";
+import { startRowComparison } from "../../../src/engines/mariadb/status/row-comparison.ts";
+import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { NET } from "../../support/loopback.ts";
 import {
   expectDone,
@@ -82,9 +85,32 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
       over.abort();
       await toggling.finally(() => writer.destroy());
     }
+    // A restarted agent reports them at its first observation, before it has compared anything.
+    const { memberDirectory } = replica.spec;
+    await cluster.until("the last difference has been recorded", 10_000, async () => {
+      await using restarted = startRowComparison(replica.spec, systemClock);
+      const [problem] = await restarted.problems(null);
+      return /shop\.keyless.*shop\.large.*shop\.versioned/.exec(problem?.cause ?? "");
+    });
+    assert.equal(await engine.hasOtherRows?.(memberDirectory), true);
+
     await unlogged(replica, `UPDATE large SET f = 1234567 ${lastRange}`);
     await unlogged(primary, "UPDATE keyless SET a = 'x', b = NULL");
     await sql(primary, "DROP TABLE versioned");
     await reported([], tables);
+    await cluster.until("the record has been removed", WITHIN_MS, async () =>
+      (await engine.hasOtherRows?.(memberDirectory)) ? null : true,
+    );
+  });
+
+  test("a damaged record is reported until it is removed, and counts as a difference", async () => {
+    const { memberDirectory } = replica.spec;
+    const file = join(memberDirectory, "data", "outlast.different");
+    await writeFile(file, "[{");
+    await using restarted = startRowComparison(replica.spec, systemClock);
+    assert.match((await restarted.problems(null))[0]?.cause ?? "", /outlast\.different: it is damaged/);
+    assert.equal(await engine.hasOtherRows?.(memberDirectory), true);
+    await rm(file);
+    assert.deepEqual(await restarted.problems(null), []);
   });
 });

@@ -215,7 +215,7 @@ export function attachReplicatedMariadb(
         await renewCertificate(signal);
         const { problems = [], role, leader } = observation.value;
         const definitionProblems = definitionWatcher?.problems(role === "leader") ?? [];
-        const rowProblems = rowComparison?.problems(leader) ?? [];
+        const rowProblems = (await rowComparison?.problems(leader)) ?? [];
         const changedTables = rowComparison?.tablesWithChangedGeneratedValues() ?? [];
         return {
           ...observation,

@@ -27,6 +27,7 @@ import {
   type ComparedTable,
   hasGeneratedColumns,
   invalidDateQuery,
+  nameOf,
   type RowRange,
   type TableName,
   withoutGeneratedColumns,
@@ -37,15 +38,21 @@ import {
   inheritedTablesOf,
   UNKNOWN_TABLES,
 } from "./formerly-generated.ts";
+import {
+  type Differences,
+  type DifferencesFile,
+  differencesFile,
+  isGeneratedOnly,
+} from "./recorded-differences.ts";
 import { checkpointFileOf } from "./redefined-tables.ts";
 import { readStoredTexts } from "../replication/stored-texts.ts";
-import { listTables, nameOf, nullIfQueryFailed, watchPrimaryTables } from "./table-listing.ts";
+import { listTables, nullIfQueryFailed, watchPrimaryTables } from "./table-listing.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
 export interface RowComparison extends AsyncDisposable {
   /** Returns what has been found, and compares with `leader` from now on. Null means that the member has no source. */
-  problems(leader: string | null): readonly SiteProblem[];
+  problems(leader: string | null): Promise<readonly SiteProblem[]>;
   /** Returns the DATABASE.TABLE names that differ only in stored generated columns, which `problems` leaves out. */
   tablesWithChangedGeneratedValues(): readonly string[];
 }
@@ -66,20 +73,16 @@ const LIST_MAX_MS = 60_000;
 const SESSION = "time_zone='+00:00', max_statement_time=1, lock_wait_timeout=0, sql_big_selects=1";
 const STATEMENT_TIMED_OUT = 1969;
 
-/** The ranges that differ, by table. A range includes generated columns if only they differ. */
-type Differences = Map<string, RowRange>;
-
 /** These outlast a change of the primary. */
 interface Findings {
   readonly differences: Differences;
+  readonly recorded: DifferencesFile;
   readonly uncompared: UncomparedTables;
   readonly formerlyGenerated: FormerlyGeneratedTables;
 }
 
 const boundOf = (row: MariadbRow | undefined): RowRange["upTo"] =>
   row === undefined ? null : (JSON.parse(String(row["bound"])) as string[]);
-
-const isGeneratedOnly = ({ table }: RowRange): boolean => hasGeneratedColumns(table);
 
 /** Returns the server's error number, or null if the server has not answered. Rethrows a programming error. */
 function errorNumberOf(cause: unknown): number | null {
@@ -100,6 +103,7 @@ async function watchAsPrimary(
   signal: AbortSignal,
 ): Promise<void> {
   findings.differences.clear();
+  await findings.recorded.save();
   await using pool = startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
   const list = (text: string) => queryWithin(pool, withoutTimeLimit(text), LIST_MAX_MS, signal);
   await watchPrimaryTables(
@@ -112,7 +116,7 @@ async function watchAsPrimary(
 async function compareRows(
   member: MemberSpec,
   source: MemberAddress,
-  { differences, uncompared, formerlyGenerated }: Findings,
+  { differences, recorded, uncompared, formerlyGenerated }: Findings,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -181,6 +185,7 @@ async function compareRows(
       (await differenceIn(range).catch(errorNumberOf)) === 0n;
     differences.delete(name);
     if (!isRepaired) differences.set(name, range);
+    await recorded.save();
     recheckAtMs = isRepaired ? recheckAtMs : clock.nowMs() + RETRY_MS;
   }
 
@@ -194,6 +199,7 @@ async function compareRows(
     const ordinary = { ...range, table: withoutGeneratedColumns(range.table) };
     if (hasGeneratedColumns(range.table) && (await differenceIn(ordinary)) !== 0n) return "changing";
     differences.set(nameOf(range.table), range);
+    await recorded.save();
     return "compared";
   }
 
@@ -289,6 +295,7 @@ async function compareRows(
 
 export function startRowComparison(member: MemberSpec, clock: Clock): RowComparison {
   const differences: Differences = new Map();
+  const recorded = differencesFile(member.memberDirectory, differences);
   const uncompared = uncomparedTables();
   const formerlyGenerated = formerlyGeneratedTables(member, uncompared);
   let current: { readonly leader: string | null; readonly stop: AbortController } | null = null;
@@ -304,7 +311,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     running = running
       .then(async () => {
         failure = null;
-        const findings = { differences, uncompared, formerlyGenerated };
+        const findings = { differences, recorded, uncompared, formerlyGenerated };
         const isPromoted = hasFollowed;
         if (source !== undefined) hasFollowed = leader !== member.name;
         if (leader === member.name) await watchAsPrimary(member, findings, isPromoted, clock, stop.signal);
@@ -329,12 +336,14 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     warningProblem("CHECK_FAILED", `cannot compare rows with the primary: ${cause}`, "reload the agent");
 
   return {
-    problems(leader) {
+    async problems(leader) {
+      await recorded.load();
       if (current?.leader !== leader) compareWith(leader);
       const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
         ...(leader === member.name ? [] : uncompared.problems(member.name)),
+        ...recorded.problems(),
         ...formerlyGenerated.problems(leader === member.name),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];

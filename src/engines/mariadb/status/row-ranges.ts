@@ -8,6 +8,8 @@ export interface TableName {
   readonly name: string;
 }
 
+export const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
+
 interface Column {
   /** Quoted. */
   readonly name: string;

@@ -11,7 +11,7 @@ import { readStoredTexts } from "../replication/stored-texts.ts";
 import { storeTextStatements } from "../schema.ts";
 import { type FormerlyGeneratedTables, INHERITED_TABLES, UNKNOWN_TABLES } from "./formerly-generated.ts";
 import { readStoredTableList } from "./redefined-tables.ts";
-import { type TableName, USER_TABLES_SQL } from "./row-ranges.ts";
+import { nameOf, type TableName, USER_TABLES_SQL } from "./row-ranges.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
 
 export interface TableListing {
@@ -24,8 +24,6 @@ export interface TableListing {
 }
 
 const PRIMARY_POLL_MS = 10_000;
-
-export const nameOf = ({ db, name }: TableName): string => `${db}.${name}`;
 
 export function nullIfQueryFailed(cause: unknown): null {
   if (cause instanceof OutlastError) return null;

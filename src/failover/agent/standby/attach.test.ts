@@ -13,12 +13,12 @@ const engineObserving = (replication: object) => ({
 });
 
 /** Follows a primary with data that an interrupted rewind has left, and lists what happens until the clone fails. */
-async function stepsOfFailedClone(mayHaveDivergentData: boolean): Promise<string[]> {
+async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = false): Promise<string[]> {
   const steps: string[] = [];
   const { signal } = new AbortController();
   const replication = { inRecovery: false, epochs: [{ epoch: 2 }] };
   const attacher = startStandbyAttacher({
-    engine: engineObserving(replication),
+    engine: { ...engineObserving(replication), hasOtherRows: async () => hasOtherRows },
     member: { hasData: async () => false, stop: async () => {}, start: () => {} },
     metadataFile: {
       current: () => ({ sealedEpoch: 1, following: null, mayHaveDivergentData }),
@@ -45,13 +45,17 @@ test("an ordinary reseed reports no divergent writes", async () => {
   assert.deepEqual(await stepsOfFailedClone(false), []);
 });
 
+test("an automatic reseed sets aside rows that differ from the primary's", async () => {
+  assert.deepEqual(await stepsOfFailedClone(false, true), ["set aside"]);
+});
+
 test("a standby that seemed to hold a prefix but had to be rewound reports its divergent transactions", async () => {
-  async function attachmentAfter(followResult: object) {
+  async function attachmentAfter(followResult: object, hasOtherRows = false) {
     const { signal } = new AbortController();
     const replication = { inRecovery: false, epochs: [{ epoch: 1 }, { epoch: 2, begins: 10 }] };
     const reported: unknown[] = [];
     const attacher = startStandbyAttacher({
-      engine: engineObserving(replication),
+      engine: { ...engineObserving(replication), hasOtherRows: async () => hasOtherRows },
       member: { hasData: async () => true, process: () => ({}), stop: async () => {}, start: () => {} },
       metadataFile: {
         current: () => ({ sealedEpoch: 2, following: { epoch: 1 } }),
@@ -64,8 +68,11 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
       requests: {
         timeoutSignal: () => signal,
         awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: 9, flushed: 9 }),
-        performUnless: async (_codes: unknown, { kind }: { kind: string }) =>
-          kind === "follow" ? followResult : { what: "rewound", divergentTransactionCount: 3 },
+        performUnless: async (_codes: unknown, { kind, keepsData }: { kind: string; keepsData: boolean }) => {
+          if (kind === "follow") return followResult;
+          assert.equal(keepsData, hasOtherRows);
+          return { what: "rewound", divergentTransactionCount: 3 };
+        },
       },
       rejoin: { failedRewind: () => null, markResolved: () => {} },
       state: () => ({}),
@@ -79,6 +86,7 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
   }
   assert.deepEqual(await attachmentAfter({ what: "streams" }), [0, "follow"]);
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
+  assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }, true), [3, "rewind"]);
 });
 
 test("a rejoin reports its previous epoch, and no count after a rewind or clone that was cut short", async () => {

@@ -280,13 +280,16 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     }
   }
 
+  /** No report of divergent writes lists such rows, so a clone must not replace them. */
+  const hasOtherRows = async () => (await engine.hasOtherRows?.(spec.memberDirectory)) === true;
+
   const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
     const { mayHaveDivergentData } = metadataFile.current();
     // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
     const keepsData = mayHaveDivergentData
       ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
-      : options.alwaysSetsAside && (await member.hasData());
+      : (options.alwaysSetsAside && (await member.hasData())) || (await hasOtherRows());
     if (keepsData && mayHaveDivergentData) await noteDivergence();
     if (keepsData) setAsideNote = await options.setAside();
     const cloned = await clone({ source }, epoch, cancel);
@@ -336,8 +339,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
-    const { mayHaveDivergentData: keepsData } = metadataFile.current();
-    if (keepsData) await noteDivergence();
+    const { mayHaveDivergentData } = metadataFile.current();
+    if (mayHaveDivergentData) await noteDivergence();
+    const keepsData = mayHaveDivergentData || (await hasOtherRows());
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;

@@ -126,15 +126,16 @@ test("a standby that keeps a chosen primary waiting is set aside, although the l
     await assert.rejects(refused.reinitialise("1-x"), /failover is in progress/);
 });
 
-test("a standby that leaves the synchronous set at the second attempt still keeps its data during the clone", async () => {
-  let [nowMs, standbys, followedEpoch]: [number, string[], number | null] = [0, ["b", "c"], 1];
+/** The first attempt fails, and restarts the member without a source. It then reports `later`. */
+async function resultOfSecondAttempt(later: object): Promise<string> {
+  let [nowMs, standbys, member]: [number, string[], object] = [0, ["b", "c"], { followedEpoch: 1 }];
   const site = standby(
     async () => {},
     {},
     {
       state: () => ({
         site: "b",
-        member: { role: "standby", followedEpoch },
+        member: { role: "standby", ...member },
         view: {
           epoch: { value: { epoch: 1, phase: "opened", primary: "a" } },
           opened: { value: { standbys, acknowledgements: 1 } },
@@ -148,6 +149,14 @@ test("a standby that leaves the synchronous set at the second attempt still keep
     },
   );
   await assert.rejects(site.reinitialise("1-x"), /still recorded/);
-  [standbys, followedEpoch] = [["c"], null];
-  assert.match(await site.reinitialise("1-x"), /kept until the clone was complete/);
+  [standbys, member] = [["c"], { followedEpoch: null, ...later }];
+  return await site.reinitialise("1-x");
+}
+
+test("a standby that leaves the synchronous set at the second attempt still keeps its data during the clone", async () => {
+  assert.match(await resultOfSecondAttempt({}), /kept until the clone was complete/);
+});
+
+test("rows that are found to differ between two attempts are set aside", async () => {
+  assert.match(await resultOfSecondAttempt({ hasOtherRows: true }), /was moved to/);
 });

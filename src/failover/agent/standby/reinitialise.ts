@@ -65,8 +65,9 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
       timeoutMs: RECONNECT_MS,
       signal,
     });
-    const { role, hasDiverged } = state().member;
-    const isStillPlain = lastPlain === plainKeyOf(workflowId) && role !== "down" && hasDiverged !== true;
+    const { role, hasDiverged, hasOtherRows } = state().member;
+    const hasOwnData = hasDiverged === true || hasOtherRows === true;
+    const isStillPlain = lastPlain === plainKeyOf(workflowId) && role !== "down" && !hasOwnData;
     lastPlain = isStillPlain || isPlainStandby(state()) ? plainKeyOf(workflowId) : null;
     return lastPlain === null;
   }

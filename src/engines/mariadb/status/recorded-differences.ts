@@ -1,0 +1,90 @@
+// Keeps the differences that the row comparison (row-comparison.ts) has confirmed in a file, because finding them again after a restart
+// of the agent can take hours. Meanwhile status would be healthy, and a clone would discard rows that only this member has.
+//
+// The file is in the data directory, so a clone replaces it together with the rows that it describes.
+import { join } from "node:path";
+import * as z from "zod";
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
+import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
+import { readText, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { mariadbLayout } from "../layout.ts";
+import { hasGeneratedColumns, nameOf, type RowRange } from "./row-ranges.ts";
+
+/** The ranges that differ, by table. A range includes generated columns if only they differ. */
+export type Differences = Map<string, RowRange>;
+
+export interface DifferencesFile {
+  /** Adds the recorded differences. Does nothing once it has succeeded. */
+  load(): Promise<void>;
+  /** Call it after each change. It leaves a file alone that has not been loaded. */
+  save(): Promise<void>;
+  problems(): SiteProblem[];
+}
+
+const columnsSchema = z.array(z.object({ name: z.string(), type: z.string(), isGenerated: z.boolean() }));
+const boundSchema = z.array(z.string()).nullable();
+const rangesSchema = z.array(
+  z.object({
+    table: z.object({ db: z.string(), name: z.string(), columns: columnsSchema, key: columnsSchema }),
+    after: boundSchema,
+    upTo: boundSchema,
+  }),
+);
+
+const fileOf = (memberDirectory: string): string =>
+  join(mariadbLayout(memberDirectory).datadir, "outlast.different");
+
+export const isGeneratedOnly = ({ table }: RowRange): boolean => hasGeneratedColumns(table);
+
+/** Returns null if the file is damaged. */
+async function readRanges(file: string): Promise<readonly RowRange[] | null> {
+  return rangesSchema.safeParse(parseJsonOrNull((await readText(file)) ?? "[]")).data ?? null;
+}
+
+/** Also works while the server is stopped. A damaged file counts as a difference. */
+export async function hasRecordedDivergence(memberDirectory: string): Promise<boolean> {
+  return (await readRanges(fileOf(memberDirectory)))?.every(isGeneratedOnly) !== true;
+}
+
+export function differencesFile(memberDirectory: string, differences: Differences): DifferencesFile {
+  const file = fileOf(memberDirectory);
+  let isLoaded = false;
+  let failure: { readonly what: string; readonly next: string } | null = null;
+
+  async function load(): Promise<void> {
+    const ranges = await readRanges(file);
+    if (isLoaded) return;
+    for (const range of ranges ?? [])
+      if (!differences.has(nameOf(range.table))) differences.set(nameOf(range.table), range);
+    isLoaded = ranges !== null;
+    failure = isLoaded ? null : { what: "it is damaged", next: "remove it; the rows are compared again" };
+  }
+
+  async function save(): Promise<void> {
+    const ranges = [...differences.keys()].sort().map((name) => differences.get(name));
+    const text = ranges.length === 0 ? null : `${JSON.stringify(ranges)}\n`;
+    if (text !== (await readText(file)))
+      await (text === null ? removeTree(file) : writeFileAtomic(file, text));
+    failure = null;
+  }
+
+  function recordFailure(cause: NodeJS.ErrnoException): void {
+    // The data directory is missing while it is being replaced.
+    if (cause.code !== "ENOENT") failure = diskFailure(cause);
+  }
+
+  return {
+    async load() {
+      if (!isLoaded) await load().catch(recordFailure);
+    },
+    async save() {
+      if (isLoaded) await save().catch(recordFailure);
+    },
+    problems() {
+      if (failure === null) return [];
+      const problem = warningProblem("CHECK_FAILED", `cannot use ${file}: ${failure.what}`, failure.next);
+      return [{ ...problem, unverified: true }];
+    },
+  };
+}
