@@ -40,11 +40,14 @@ const missesOf = (clients: readonly MeasuredClient[], limitMs: number): Measured
     .flatMap(({ outages }) => outages)
     .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
 
+/** How the reason begins when only the worst case exceeds the objective. */
+export const WORST_CASE_DOUBT = "counting requests that waited and the time between requests";
+
 function doubtAboutWorstCase(clients: readonly MeasuredClient[], limitMs: number): string | null {
   const worstMs = worstCaseOutageOf(clients);
   return worstMs <= limitMs
     ? null
-    : `counting requests that waited and the time between requests, clients were without service for up to ${formatDuration(worstMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a shorter --deadline or a higher --rate`;
+    : `${WORST_CASE_DOUBT}, clients were without service for up to ${formatDuration(worstMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a shorter --deadline or a higher --rate`;
 }
 
 /** Says which locations nobody observed for long enough to hide a miss of `limitMs`. */

@@ -9,6 +9,7 @@ import { DEMO_PLAN_FILE } from "../../platform/runtime/directories.ts";
 import { printLine, printProgress } from "../../platform/runtime/print.ts";
 import { newSeed } from "../../platform/runtime/random.ts";
 import { UNTIL_HEALED } from "../drills/assess.ts";
+import { WORST_CASE_DOUBT } from "../drills/margin-of-error.ts";
 import { objectiveOf } from "../evidence/run-figures.ts";
 import { objectiveOverRuns } from "../evidence/summary.ts";
 import { compareClients } from "../evidence/text/client-comparison.ts";
@@ -45,15 +46,15 @@ function printOutcome(result: DrillResult): DrillResult {
   return result;
 }
 
-/** With a port check, the outage is meant to last until the heal, so neither that nor a missed RTO needs a remark. */
-function withoutExpectedReasons(result: DrillResult): DrillResult {
+/** With a port check, the outage is meant to last until the heal, so neither that nor an RTO that may be missed needs a remark. */
+export function withoutExpectedReasons(result: DrillResult): DrillResult {
   const { status } = result;
   const rto = objectiveOf(status, "recovery time");
   const expected = [UNTIL_HEALED, ...(rto?.met === false ? [describeMissedObjective(rto, status)] : [])];
-  return {
-    ...result,
-    status: { ...status, reasons: status.reasons.filter((reason) => !expected.includes(reason)) },
-  };
+  const reasons = status.reasons.filter(
+    (reason) => !expected.includes(reason) && !reason.startsWith(WORST_CASE_DOUBT),
+  );
+  return { ...result, status: { ...status, reasons, conclusive: status.conclusive || reasons.length === 0 } };
 }
 
 function requestOf(
