@@ -191,6 +191,8 @@ export type ReplicationAction =
        * that its data can be set aside.
        */
       readonly keepsData?: boolean;
+      /** Moves the data aside and says where. An engine that reseeds the member calls it first. */
+      readonly setAside?: () => Promise<string>;
       readonly onProgress?: TransferProgress;
     };
 

@@ -1,5 +1,6 @@
 // Tests that a MariaDB replica reports rows that differ from its primary's, and nothing else.
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -101,6 +102,28 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
     await cluster.until("the record has been removed", WITHIN_MS, async () =>
       (await engine.hasOtherRows?.(memberDirectory)) ? null : true,
     );
+  });
+
+  test("a restarted agent keeps a recorded difference while it compares, and forgets it with the file", async () => {
+    const source = primary.spec.name;
+    const file = join(replica.spec.memberDirectory, "data", "outlast.different");
+    await unlogged(replica, "INSERT INTO flag VALUES (2, 0)");
+    await reported(["flag"]);
+    await cluster.until("it has been recorded", 10_000, async () => existsSync(file) || null);
+    // The comparison pauses between its queries, which is when a forgotten difference would show.
+    const causes: string[] = [];
+    const sleep = async (_ms: number, signal?: AbortSignal) => {
+      causes.push((await restarted.problems(source))[0]?.cause ?? "none");
+      if (causes.length >= 3) await systemClock.sleep(WITHIN_MS, signal);
+    };
+    await using restarted = startRowComparison(replica.spec, { ...systemClock, sleep });
+    await restarted.problems(source);
+    await cluster.until("it has paused three times", 10_000, async () => causes.length >= 3 || null);
+    for (const cause of causes) assert.match(cause, /shop\.flag$/);
+
+    await unlogged(replica, "DELETE FROM flag WHERE id = 2");
+    await cluster.until("the record has been removed", WITHIN_MS, async () => !existsSync(file) || null);
+    assert.deepEqual(await restarted.problems(source), []);
   });
 
   test("a damaged record is reported until it is removed, and counts as a difference", async () => {

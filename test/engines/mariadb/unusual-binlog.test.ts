@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { appendFile, rm } from "node:fs/promises";
 import { test } from "node:test";
+import { setMariadbDataAside } from "../../../src/engines/mariadb/data/discard.ts";
 import { userOptionFile } from "../../../src/engines/mariadb/config/user-config.ts";
 import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
 import { NET } from "../../support/loopback.ts";
@@ -81,9 +82,16 @@ test("a primary's position includes transactions that carry another server's ID"
     assert.equal(replication?.diverged, true);
     await second.stop();
     const divergentFile = `${second.spec.memberDirectory}.imported.txt`;
-    const proof = expectDone(await second.perform({ kind: "rewind", source: first.spec, divergentFile }));
+    const { memberDirectory } = second.spec;
+    const setAside = () => setMariadbDataAside(memberDirectory, `${memberDirectory}-old`).then(() => "moved");
+    const proof = expectDone(
+      await second.perform({ kind: "rewind", source: first.spec, divergentFile, setAside }),
+    );
     assert.equal(proof.divergentTransactionCount, 1);
-    assert.match(proof.what, /was reseeded/);
+    assert.match(proof.what, /was reseeded.*; moved$/s);
+    await second.start("existing");
+    await waitUntilResponding(second);
+    assert.deepEqual(await administer(second, NOTES), await administer(first, NOTES));
   });
 });
 

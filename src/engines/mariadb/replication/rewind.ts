@@ -99,7 +99,7 @@ WHERE TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 
 
 export async function rewindMariadb(
   context: ActionContext,
-  { source, divergentFile, onProgress, keepsData }: Extract<ReplicationAction, { kind: "rewind" }>,
+  { source, divergentFile, onProgress, keepsData, setAside }: Extract<ReplicationAction, { kind: "rewind" }>,
 ): Promise<Outcome<ActionProof>> {
   const { installed, member, clock, signal } = context;
   const where = describeMemberData(member);
@@ -217,15 +217,16 @@ export async function rewindMariadb(
         where,
         "reseed this member",
       );
+    const asideNote = setAside === undefined ? "" : `; ${await setAside()}`;
     const reseeded = await reseedMariadb(context, { source, onProgress });
     if (reseeded.kind !== "done") {
-      // The next attempt saves the same writes, unless this one has rolled transactions back.
-      if (lastPosition <= position) await removeDivergentWrites(divergentFile);
+      // The next attempt saves the same writes, unless this one has rolled transactions back or moved the data.
+      if (lastPosition <= position && setAside === undefined) await removeDivergentWrites(divergentFile);
       return reseeded;
     }
     return done({
       ...reseeded.value,
-      what: `${obstacle}, so the member was reseeded: ${reseeded.value.what}; ${savedSummary}`,
+      what: `${obstacle}, so the member was reseeded: ${reseeded.value.what}; ${savedSummary}${asideNote}`,
       ...counts,
     });
   }

@@ -7,7 +7,7 @@ import * as z from "zod";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
-import { readText, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { fileSize, readText, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { mariadbLayout } from "../layout.ts";
 import { hasGeneratedColumns, nameOf, type RowRange } from "./row-ranges.ts";
 
@@ -15,7 +15,7 @@ import { hasGeneratedColumns, nameOf, type RowRange } from "./row-ranges.ts";
 export type Differences = Map<string, RowRange>;
 
 export interface DifferencesFile {
-  /** Adds the recorded differences. Does nothing once it has succeeded. */
+  /** Adds the recorded differences once, and later forgets them if the file has gone, as it does with a clone. */
   load(): Promise<void>;
   /** Call it after each change. It leaves a file alone that has not been loaded. */
   save(): Promise<void>;
@@ -49,12 +49,13 @@ export async function hasRecordedDivergence(memberDirectory: string): Promise<bo
 
 export function differencesFile(memberDirectory: string, differences: Differences): DifferencesFile {
   const file = fileOf(memberDirectory);
-  let isLoaded = false;
+  let [isLoaded, isRecorded] = [false, false];
   let failure: { readonly what: string; readonly next: string } | null = null;
 
   async function load(): Promise<void> {
     const ranges = await readRanges(file);
     if (isLoaded) return;
+    isRecorded = (ranges ?? []).length > 0;
     for (const range of ranges ?? [])
       if (!differences.has(nameOf(range.table))) differences.set(nameOf(range.table), range);
     isLoaded = ranges !== null;
@@ -66,7 +67,13 @@ export function differencesFile(memberDirectory: string, differences: Difference
     const text = ranges.length === 0 ? null : `${JSON.stringify(ranges)}\n`;
     if (text !== (await readText(file)))
       await (text === null ? removeTree(file) : writeFileAtomic(file, text));
-    failure = null;
+    [isRecorded, failure] = [text !== null, null];
+  }
+
+  async function forgetIfRemoved(): Promise<void> {
+    if ((await fileSize(file)) !== null) return;
+    differences.clear();
+    isRecorded = false;
   }
 
   function recordFailure(cause: NodeJS.ErrnoException): void {
@@ -77,6 +84,7 @@ export function differencesFile(memberDirectory: string, differences: Difference
   return {
     async load() {
       if (!isLoaded) await load().catch(recordFailure);
+      else if (isRecorded) await forgetIfRemoved().catch(recordFailure);
     },
     async save() {
       if (isLoaded) await save().catch(recordFailure);

@@ -11,6 +11,7 @@
 //
 // A table with stored generated columns is compared twice: first without them, then with them. A replica may compute those
 // columns itself, so a difference in them alone is no divergence, and it must not end the search for one.
+import { isDeepStrictEqual } from "node:util";
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -174,6 +175,7 @@ async function compareRows(
 
   /** Forgets a difference once it has been repaired. Each call takes the next table in turn. */
   async function recheck(): Promise<void> {
+    await recorded.load();
     const [oldest] = differences;
     if (oldest === undefined || clock.nowMs() < recheckAtMs) return;
     const [name, range] = oldest;
@@ -181,8 +183,7 @@ async function compareRows(
     const table = isGeneratedOnly(range) ? current : withoutGeneratedColumns(current);
     // If the table has been dropped or altered, the next pass judges it again.
     const isRepaired =
-      JSON.stringify(table) !== JSON.stringify(range.table) ||
-      (await differenceIn(range).catch(errorNumberOf)) === 0n;
+      !isDeepStrictEqual(table, range.table) || (await differenceIn(range).catch(errorNumberOf)) === 0n;
     differences.delete(name);
     if (!isRepaired) differences.set(name, range);
     await recorded.save();

@@ -55,11 +55,10 @@ export function comparedTableOf(table: TableName, rows: readonly MariadbRow[]): 
     name: quoteMariadbIdentifier(String(row["name"])),
     type: String(row["type"]),
     isGenerated: row["isGenerated"] === "ALWAYS",
-    part: Number(row["part"]),
   }));
   const key: Column[] = [];
   for (;;) {
-    const next = columns.find(({ part }) => part === key.length + 1);
+    const next = columns[rows.findIndex(({ part }) => Number(part) === key.length + 1)];
     if (next === undefined || ![NUMBER, STRING, PRINTABLE].some((kind) => kind.test(next.type)))
       return { ...table, columns, key };
     key.push(next);

@@ -68,15 +68,16 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
       requests: {
         timeoutSignal: () => signal,
         awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: 9, flushed: 9 }),
-        performUnless: async (_codes: unknown, { kind, keepsData }: { kind: string; keepsData: boolean }) => {
+        performUnless: async (_codes: unknown, { kind, setAside }: { kind: string; setAside?: unknown }) => {
           if (kind === "follow") return followResult;
-          assert.equal(keepsData, hasOtherRows);
+          assert.equal(setAside !== undefined, hasOtherRows);
           return { what: "rewound", divergentTransactionCount: 3 };
         },
       },
       rejoin: { failedRewind: () => null, markResolved: () => {} },
       state: () => ({}),
       divergentDirectory: tmpdir(),
+      setAside: async () => "moved",
       onFollows: ({ divergent }: { divergent: number }) => reported.push(divergent),
       clock: systemClock,
       signal,

@@ -339,9 +339,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
-    const { mayHaveDivergentData } = metadataFile.current();
-    if (mayHaveDivergentData) await noteDivergence();
-    const keepsData = mayHaveDivergentData || (await hasOtherRows());
+    const { mayHaveDivergentData: keepsData } = metadataFile.current();
+    if (keepsData) await noteDivergence();
+    const aside = (await hasOtherRows()) ? { setAside: options.setAside } : {};
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
@@ -352,7 +352,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         trackTransfer("rewind", source.name, (onProgress) =>
           requests.performUnless(
             ["HISTORIES_ALIKE", "WAL_REMOVED"],
-            { kind: "rewind", source, divergentFile, onProgress, keepsData },
+            { kind: "rewind", source, divergentFile, onProgress, keepsData, ...aside },
             CLONE_TIMEOUT_MS,
             cancel,
           ),
