@@ -150,7 +150,12 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       "app.late",
     );
     await primary.stop();
-    expectDone(await primary.perform({ kind: "reseed", source: replica.spec }, 120_000));
+    const reseed = async () =>
+      expectDone(await primary.perform({ kind: "reseed", source: replica.spec }, 120_000)).what;
+    // Only the former primary has the original values. Its clone does not.
+    const [, aside = ""] = /moved to (\S+):/.exec(await reseed()) ?? [];
+    assert.ok(existsSync(join(aside, "data", "app", "late.MAD")), aside);
+    assert.doesNotMatch(await reseed(), /moved to/);
     const inherited = join(mariadbLayout(primary.spec.memberDirectory).datadir, "outlast.uncompared");
     assert.equal(await readFile(inherited, "utf8"), "former app.late\n");
   });

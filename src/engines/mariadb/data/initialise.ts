@@ -42,6 +42,7 @@ import { requireCredentials, writeReplicationSource, writeUserConfig } from "../
 import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
+import { keepOriginalValues } from "./discard.ts";
 import { recordInheritedTables } from "../status/formerly-generated.ts";
 import { readStoredTexts, type StoredTexts } from "../replication/stored-texts.ts";
 import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
@@ -313,12 +314,11 @@ async function clone(
       ...loaded.value.changedColumns.map((name) => `the generated values of ${name}`),
     ];
     const exceptions = inexactData.length === 0 ? "" : ` (exactly, except for ${inexactData.join(", ")})`;
-    return await installLoadedData(
-      member,
-      stagingDirectory,
-      source,
-      `cloned from ${source.name}${exceptions}`,
-      loaded.value,
+    const asideNote = await keepOriginalValues(member.memberDirectory, stagingDirectory, clock);
+    const origin = `cloned from ${source.name}${exceptions}`;
+    return mapOutcome(
+      await installLoadedData(member, stagingDirectory, source, origin, loaded.value),
+      (proof) => ({ ...proof, what: `${proof.what}${asideNote}` }),
     );
   } finally {
     await removeTree(dumpDirectory);

@@ -69,6 +69,14 @@ export async function recordInheritedTables(
   if (lines.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), lines.join(""));
 }
 
+/** Whether a clone has inherited a table that the data in `datadir` does not list, so that this data may have the only original values. */
+export async function mayHaveOriginalValues(datadir: string, stagingDirectory: string): Promise<boolean> {
+  const formerIn = async (directory: string) =>
+    namesWith(FORMER, (await readText(join(directory, LIST_FILE))) ?? "");
+  const listed = await formerIn(datadir);
+  return (await formerIn(stagingDirectory)).some((name) => !listed.includes(name));
+}
+
 export function formerlyGeneratedTables(
   member: Pick<MemberSpec, "name" | "address" | "memberDirectory">,
   uncompared: Pick<UncomparedTables, "isListed" | "isAtRisk">,
@@ -142,7 +150,7 @@ export function formerlyGeneratedTables(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than ${isPrimary ? "a former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         isPrimary
-          ? `to keep the original values, switch over to the former primary if it has not been cloned since, or copy the rows from it if it reports REPLICA_DIVERGED; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
+          ? `to keep the original values, switch over to the former primary if it has not been cloned since, or, if it reports REPLICA_DIVERGED, copy the rows from it and remove ${file} here, and then reinitialise each site that still reports this; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
           : `if the primary reports this too, follow its remedy; otherwise run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
       const unsearched = warningProblem(
