@@ -176,6 +176,8 @@ export const agentStatusSchema = z.object({
       logEpoch: z.int().nullable(),
       /** A problem of this site rules out its promotion, as when its replay has stopped. */
       unpromotable: z.literal(true).optional(),
+      /** The store marks this site as one that must not be promoted. The mark stays while its database is down. */
+      markedUnpromotable: z.literal(true).optional(),
       /** This standby may lack commits that it has acknowledged, until it has caught up with the primary. */
       logIncomplete: z.literal(true).optional(),
       /** This site has lost writes that it had flushed, as after a rollback to a snapshot. */

@@ -54,7 +54,11 @@ function areOthersUnpromotable(
     others.length > 0 &&
     others
       .map(({ name }) => agentStatusOf(responses, name)?.recovery)
-      .every((recovery) => recovery?.unpromotable === true || recovery?.applyDelayMs !== undefined)
+      .every(
+        (recovery) =>
+          (recovery?.markedUnpromotable ?? recovery?.unpromotable) === true ||
+          recovery?.applyDelayMs !== undefined,
+      )
   );
 }
 

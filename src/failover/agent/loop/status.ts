@@ -144,6 +144,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       sealedEpoch: metadata.sealedEpoch,
       logEpoch: state.member.logHistory.at(-1)?.branch ?? null,
       ...(state.member.promotionLimit === "unpromotable" ? { unpromotable: true } : {}),
+      ...(state.view?.seals[state.site]?.value.unpromotable === true ? { markedUnpromotable: true } : {}),
       ...(state.member.isLogIncomplete === true ? { logIncomplete: true } : {}),
       ...(isKnownReverted(state) ? { logReverted: true } : {}),
       ...(isKnownShortened(state) ? { logShortened: true } : {}),
