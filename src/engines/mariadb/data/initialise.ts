@@ -82,13 +82,16 @@ export async function readMariadbDataVersion(memberDirectory: string): Promise<s
   return /^\d+\.\d+/.exec(upgradeInfo ?? "")?.[0] ?? null;
 }
 
+/** `keepOldData` may move the old data away just before the swap. Returns what it says. */
 async function installStagedData(
   member: Pick<MemberSpec, "memberDirectory" | "unsafeNoFsync">,
   stagingDirectory: string,
-): Promise<void> {
+  keepOldData = async () => "",
+): Promise<string> {
   const { datadir, rewindMarker } = mariadbLayout(member.memberDirectory);
   // Even a clean shutdown syncs neither MyISAM and CSV tables nor the files of ../status/definition-files.ts.
   if (member.unsafeNoFsync !== true) await syncFileSystem(stagingDirectory);
+  const keptNote = await keepOldData();
   // A directory that is half removed must never look like the member's data.
   const oldDirectory = `${datadir}.old`;
   // If only `oldDirectory` exists, an earlier swap was interrupted, and it stays until the new data is in place.
@@ -100,6 +103,7 @@ async function installStagedData(
   await syncDirectory(member.memberDirectory);
   await removeTree(oldDirectory);
   await removeTree(rewindMarker);
+  return keptNote;
 }
 
 /**
@@ -314,12 +318,9 @@ async function clone(
       ...loaded.value.changedColumns.map((name) => `the generated values of ${name}`),
     ];
     const exceptions = inexactData.length === 0 ? "" : ` (exactly, except for ${inexactData.join(", ")})`;
-    const asideNote = await keepOriginalValues(member.memberDirectory, stagingDirectory, clock);
     const origin = `cloned from ${source.name}${exceptions}`;
-    return mapOutcome(
-      await installLoadedData(member, stagingDirectory, source, origin, loaded.value),
-      (proof) => ({ ...proof, what: `${proof.what}${asideNote}` }),
-    );
+    const keep = () => keepOriginalValues(member.memberDirectory, stagingDirectory, clock);
+    return await installLoadedData(member, stagingDirectory, source, origin, loaded.value, keep);
   } finally {
     await removeTree(dumpDirectory);
     await removeTree(stagingDirectory);
@@ -338,12 +339,13 @@ export async function installLoadedData(
   source: MemberAddress | null,
   origin: string,
   { identity, position }: LoadedClone,
+  keepOldData?: () => Promise<string>,
 ): Promise<Outcome<ActionProof>> {
   const written = await writeReplicationSource(member, source);
   if (written.kind !== "done") return written;
-  await installStagedData(member, stagingDirectory);
+  const keptNote = await installStagedData(member, stagingDirectory, keepOldData);
   return done({
-    what: `${origin}, cluster ${identity.system}, at position ${position}`,
+    what: `${origin}, cluster ${identity.system}, at position ${position}${keptNote}`,
     timeline: identity.timelines.at(-1)?.timeline ?? 0,
     position: gtidSequenceOf(position),
   });

@@ -73,7 +73,7 @@ export function differencesFile(memberDirectory: string, differences: Difference
   async function forgetIfRemoved(): Promise<void> {
     if ((await fileSize(file)) !== null) return;
     differences.clear();
-    isRecorded = false;
+    [isRecorded, failure] = [false, null];
   }
 
   function recordFailure(cause: NodeJS.ErrnoException): void {
