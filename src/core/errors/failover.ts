@@ -323,7 +323,7 @@ export const FAILOVER_ERRORS = {
   DIVERGENT_WRITES_UNREVIEWED: {
     exitCodes: [],
     meaning:
-      "A site may have acknowledged writes that the primary lacks, because it had diverged from a forced recovery or from a primary that was rolled back, or because it was promoted outside Outlast, as with pg_promote().",
+      "A site may have acknowledged writes that the primary lacks, because it had diverged from a forced recovery or from a primary that was rolled back, because it was promoted outside Outlast, as with pg_promote(), or because it was a MariaDB replica with writes or rows of its own and was cloned automatically.",
     remedy:
       "Look for writes that you need under divergent/ and member-before-* in the agent's data directory, then remove unreviewed-writes.txt there.",
   },

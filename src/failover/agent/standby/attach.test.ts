@@ -45,14 +45,18 @@ test("an ordinary reseed reports no divergent writes", async () => {
   assert.deepEqual(await stepsOfFailedClone(false), []);
 });
 
-test("an automatic reseed sets aside rows that differ from the primary's", async () => {
-  assert.deepEqual(await stepsOfFailedClone(false, true), ["set aside"]);
+test("an automatic reseed reports and sets aside rows that differ from the primary's", async () => {
+  assert.deepEqual(await stepsOfFailedClone(false, true), ["notice", "set aside"]);
 });
 
 test("a standby that seemed to hold a prefix but had to be rewound reports its divergent transactions", async () => {
-  async function attachmentAfter(followResult: object, hasOtherRows = false) {
+  async function attachmentAfter(followResult: object, hasOtherRows = false, local = {}) {
     const { signal } = new AbortController();
-    const replication = { inRecovery: false, epochs: [{ epoch: 1 }, { epoch: 2, begins: 10 }] };
+    const replication = {
+      inRecovery: false,
+      epochs: [{ epoch: 1 }, { epoch: 2, begins: 10 }],
+      ancestors: [],
+    };
     const reported: unknown[] = [];
     const attacher = startStandbyAttacher({
       engine: { ...engineObserving(replication), hasOtherRows: async () => hasOtherRows },
@@ -67,7 +71,13 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
       spec: { name: "paris", members: [{ name: "london", address: "london" }] },
       requests: {
         timeoutSignal: () => signal,
-        awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: 9, flushed: 9 }),
+        awaitReplay: async () => ({
+          inRecovery: true,
+          epochs: [{ epoch: 1 }],
+          replayed: 9,
+          flushed: 9,
+          ...local,
+        }),
         performUnless: async (_codes: unknown, { kind, setAside }: { kind: string; setAside?: unknown }) => {
           if (kind === "follow") return followResult;
           assert.equal(setAside !== undefined, hasOtherRows);
@@ -77,7 +87,7 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
       rejoin: { failedRewind: () => null, markResolved: () => {} },
       state: () => ({}),
       divergentDirectory: tmpdir(),
-      setAside: async () => "moved",
+      noteDivergence: async () => reported.push("notice"),
       onFollows: ({ divergent }: { divergent: number }) => reported.push(divergent),
       clock: systemClock,
       signal,
@@ -88,6 +98,11 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
   assert.deepEqual(await attachmentAfter({ what: "streams" }), [0, "follow"]);
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }, true), [3, "rewind"]);
+  assert.deepEqual(await attachmentAfter({}, false, { diverged: true, ancestors: [] }), [
+    "notice",
+    3,
+    "rewind",
+  ]);
 });
 
 test("a rejoin reports its previous epoch, and no count after a rewind or clone that was cut short", async () => {

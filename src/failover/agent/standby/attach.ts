@@ -200,6 +200,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const method = chooseAttachMethod(localView, sourceView, epoch, source.address);
     if (localView !== null && !localView.inRecovery && (method.kind === "follow" || method.kind === "wait"))
       await requests.demote();
+    if (localView?.diverged === true && (method.kind === "rewind" || method.kind === "seed"))
+      await options.noteDivergence("this replica had writes of its own, which a clone replaces");
     try {
       const attached = await ATTACH[method.kind](source, epoch, method);
       const { what, copiedBytes = null, divergentTransactionCount = null, how } = attached;
@@ -282,6 +284,10 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
 
   /** No report of divergent writes lists such rows, so a clone must not replace them. */
   const hasOtherRows = async () => (await engine.hasOtherRows?.(spec.memberDirectory)) === true;
+  async function setOtherRowsAside(): Promise<string> {
+    await options.noteDivergence("this replica had other rows than its primary, which a clone replaces");
+    return await options.setAside();
+  }
 
   const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
@@ -289,9 +295,10 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
     const keepsData = mayHaveDivergentData
       ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
-      : (options.alwaysSetsAside && (await member.hasData())) || (await hasOtherRows());
+      : options.alwaysSetsAside && (await member.hasData());
     if (keepsData && mayHaveDivergentData) await noteDivergence();
     if (keepsData) setAsideNote = await options.setAside();
+    else if (await hasOtherRows()) setAsideNote = await setOtherRowsAside();
     const cloned = await clone({ source }, epoch, cancel);
     const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
     setAsideNote = null;
@@ -341,7 +348,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const divergentFile = join(options.divergentDirectory, name);
     const { mayHaveDivergentData: keepsData } = metadataFile.current();
     if (keepsData) await noteDivergence();
-    const aside = (await hasOtherRows()) ? { setAside: options.setAside } : {};
+    const aside = (await hasOtherRows()) ? { setAside: setOtherRowsAside } : {};
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
