@@ -119,7 +119,7 @@ export const engineWorkload =
         // An outage that outlasts the objective has missed it, whenever it ends.
         const withinMs = Math.min(objectives.recoveryTimeMs ?? Infinity, servesWithinMs(context));
         await watch.until(
-          (view) => areCountedClientsServed(view, regions, excludedFromRto, healedNs),
+          (view) => areCountedClientsServed(view, regions, excludedFromRto, healedNs, load.ratePerSecond),
           withinMs,
         );
       },

@@ -22,17 +22,21 @@ function isServed(regions: Readonly<Record<string, string>>): boolean {
     })),
   ) as unknown as OutlastEvent[];
   const view = events.reduce(applyLabEvent, EMPTY_LAB_VIEW);
-  return areCountedClientsServed(view, ["west", "north", "south"], EXCLUDED, HEALED_NS);
+  return areCountedClientsServed(view, ["west", "north", "south"], EXCLUDED, HEALED_NS, 20);
 }
 
 test("clients are served after a whole window without a failure, whatever the excluded ones see", () => {
-  assert.equal(isServed({ west: "xxxxxxxx", north: "xxxx....", south: "........" }), true);
+  assert.equal(isServed({ west: "xxxxxxxx", north: "xxx.....", south: "........" }), true);
 });
 
 test("an outage that began after the clients had recovered prolongs the drill", () => {
   assert.equal(isServed({ north: "..........", south: ".........x" }), false);
   assert.equal(isServed({ north: "..........", south: "......----" }), false);
-  assert.equal(isServed({ north: "..............", south: ".........x...." }), true);
+  assert.equal(isServed({ north: "..............", south: "........x....." }), true);
+});
+
+test("exactly one window of reports is too little, because the requests in it span less", () => {
+  assert.equal(isServed({ north: "..............", south: ".........x...." }), false);
 });
 
 test("a region without reports, or without a whole window since the heal, is not served", () => {

@@ -82,18 +82,30 @@ export function recentSuccess(
   );
 }
 
+/**
+ * The checker's window begins at the first request after a failure and ends at the last one of the run. Requests are up to two
+ * intervals apart, so the reports must cover more than the window.
+ */
+const EDGE_INTERVALS = 4;
+const EDGES_MAX_MS = 10_000;
+
 /** Whether no client that counts towards the RTO has failed in the latest window that the checker needs to see. */
 export const areCountedClientsServed = (
   view: ClientProgress,
   regions: readonly string[],
   excluded: DrillCriteria["excludedFromRto"],
   sinceNs: bigint,
+  ratePerSecond: number,
 ): boolean =>
   regions.every((region) => {
     if (excluded.regions.includes(region)) return true;
-    const shares = recentSuccess(view, region, sinceNs, AVAILABILITY_DEFAULTS.windowMs);
-    return (
-      shares !== null &&
-      [...shares].every(([profile, share]) => share === 1 || excluded.profiles.includes(profile))
-    );
+    const edgesMs = Math.min(EDGES_MAX_MS, (EDGE_INTERVALS * 1_000) / ratePerSecond);
+    // Successes in the edges alone must not count.
+    return [0, edgesMs].every((extraMs) => {
+      const shares = recentSuccess(view, region, sinceNs, AVAILABILITY_DEFAULTS.windowMs + extraMs);
+      return (
+        shares !== null &&
+        [...shares].every(([profile, share]) => share === 1 || excluded.profiles.includes(profile))
+      );
+    });
   });
