@@ -212,6 +212,8 @@ export interface RedundancyView {
     readonly primary: string;
     readonly epoch: number;
     readonly laggingSites: readonly string[];
+    /** Commits are not yet known to be synchronous, as the plan requires. */
+    readonly degraded?: boolean;
     readonly atNs: bigint;
   } | null;
 }

@@ -61,5 +61,7 @@ export function primaryGaps({ leader, commitStatus }: RedundancyView): string[] 
 function standbyGaps({ leader, standbyReport }: RedundancyView): string[] {
   if (leader === null) return [];
   if (standbyReport?.primary !== leader) return [`no standby is known to be caught up with ${leader}`];
+  if (standbyReport.laggingSites.length === 0 && standbyReport.degraded === true)
+    return [`${leader} has no synchronous standby yet`];
   return standbyReport.laggingSites.map((site) => `${site} is lagging behind ${leader}`);
 }

@@ -52,6 +52,7 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     site,
     peers.map(({ name }) => name),
     log,
+    () => acknowledgements > 0 && decisions.state().view?.opened?.value.acknowledgements === 0,
   );
   const discardsLog = requireReplication(engine).discardsUnappliedLog === true;
   const trackLog = discardsLog ? trackLogIntegrity : trackDurableLog;

@@ -30,9 +30,9 @@ test("with snapshot replication, a standby keeps up if it lacks only the snapsho
 
 test("changes in which standbys keep up are logged for one timeline, after a minimum interval", () => {
   const events: unknown[] = [];
-  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], {
-    emit: (event) => void events.push(event),
-  });
+  let isDegraded = true;
+  const log = { emit: (event: unknown) => void events.push(event) };
+  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], log, () => isDegraded);
   const observe = (atMs: number, flushed: number, standbys: ReplicationView["standbys"], timeline = 4) => {
     const replication = view({ flushed, standbys, timeline });
     const value = {
@@ -49,12 +49,19 @@ test("changes in which standbys keep up are logged for one timeline, after a min
   observe(0, 100, both(100));
   observe(20, 150, both(100)); // less than MOMENT_MS later
   observe(250, 200, both(100));
+  isDegraded = false;
   observe(500, 300, both(200));
   observe(750, 400, [standby("frankfurt", 300), standby("london", 200)]);
   observe(1_000, 500, both(400), 5);
   logChanges({ kind: "unknown", reason: "not running", sinceMs: 0 });
   assert.deepEqual(
-    events.map((event) => (event as { behind: string[] }).behind),
-    [[], ["london"]],
+    events
+      .map((event) => event as { behind: string[]; degraded?: true })
+      .map(({ behind, degraded }) => [behind, degraded]),
+    [
+      [[], true],
+      [[], undefined],
+      [["london"], undefined],
+    ],
   );
 });

@@ -22,6 +22,7 @@ export function replicaChangeLogger(
   site: string,
   standbySites: readonly string[],
   log: Pick<Log, "emit">,
+  isDegraded: () => boolean,
 ): (reading: Reading<MemberObservation>) => void {
   let lastSample: { readonly replication: ReplicationView; readonly atMs: number } | null = null;
   let lastKey = "";
@@ -45,9 +46,17 @@ export function replicaChangeLogger(
     const upToDate = upToDateStandbys(previousSample.replication, replication);
     const behind = standbySites.filter((name) => !upToDate.includes(name));
     const epoch = reading.value.term;
-    const key = `${epoch} ${behind.join()}`;
+    const degraded = isDegraded();
+    const key = `${epoch} ${behind.join()} ${degraded}`;
     if (key === lastKey) return;
     lastKey = key;
-    log.emit({ event: "replicas-changed", primary: site, epoch, keepingUp: upToDate, behind });
+    log.emit({
+      event: "replicas-changed",
+      primary: site,
+      epoch,
+      keepingUp: upToDate,
+      behind,
+      ...(degraded && { degraded }),
+    });
   };
 }

@@ -77,7 +77,8 @@ function describeKnownEvent(event: TimelineEvent): EventDescription {
         : good(`round trip to ${event.to} is ${event.measuredMs.toFixed(1)} ms, as planned`);
     case "replicas-changed": {
       const text = `epoch ${event.epoch}: standbys caught up with ${event.primary}: ${event.keepingUp.join(", ") || "none"}`;
-      return event.behind.length === 0 ? good(text) : bad(`${text}; lagging: ${event.behind.join(", ")}`);
+      if (event.behind.length > 0) return bad(`${text}; lagging: ${event.behind.join(", ")}`);
+      return event.degraded === true ? plain(`${text}; none is synchronous yet`) : good(text);
     }
     case "member-replaced":
       return change(`member ${event.member} replaced: ${event.because}`);

@@ -76,6 +76,9 @@ test("with a single primary, redundancy means that it can commit and that no sta
     site.name === "london" ? { ...site, witness: true as const } : site,
   );
   assert.ok(isLabRedundantSince(start, { ...replicated, sites: witness }, ["london"], 9_000_000n));
+  const degraded = applyLabEvent(start, { ...replicas(4, "paris", 1, []), degraded: true } as OutlastEvent);
+  assert.equal(since(degraded, [], 0), false);
+  assert.match(describeNotServing(degraded, replicated), /^paris has no synchronous standby yet/);
   const behind = applyLabEvent(start, replicas(5, "paris", 1, ["london"]));
   assert.equal(since(behind, [], 0), false);
   assert.match(describeNotServing(behind, replicated), /^london is lagging behind paris/);

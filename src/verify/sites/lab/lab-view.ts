@@ -99,12 +99,12 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
         ? { ...view, term: event.term, leader: event.leader }
         : view;
     case "replicas-changed": {
-      const { primary, epoch, behind: laggingSites } = event;
+      const { primary, epoch, behind: laggingSites, degraded = false } = event;
       const previous = view.standbyReport;
       const atNs = BigInt(event.at);
       const isOlder =
         previous !== null && (epoch < previous.epoch || (epoch === previous.epoch && atNs < previous.atNs));
-      return isOlder ? view : { ...view, standbyReport: { primary, epoch, laggingSites, atNs } };
+      return isOlder ? view : { ...view, standbyReport: { primary, epoch, laggingSites, degraded, atNs } };
     }
     case "route-changed": {
       const location = eventLocationOf(event);

@@ -19,5 +19,13 @@ test("the primary's site fails: the other site resumes from the volume, nothing 
     status.events.flatMap((event) => (event.event === "replicas-changed" ? [event.behind] : [])).at(-1),
     [],
   );
+  const faultAtMs = status.marks[0]?.atMs ?? 0;
+  const lastReport = status.events.findLast(
+    ({ event, atMs }) => event === "replicas-changed" && atMs < faultAtMs,
+  );
+  assert.ok(
+    lastReport?.event === "replicas-changed" && lastReport.degraded !== true,
+    "not synchronous at the fault",
+  );
   t.diagnostic(`${status.acknowledgedWrites} writes acknowledged`);
 });
