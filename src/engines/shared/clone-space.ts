@@ -12,11 +12,15 @@ const MB = 2 ** 20;
 /** Adds a margin for the log and for growth during the clone. */
 const withMargin = (bytes: number): number => bytes * 1.05 + 64 * MB;
 
+/** Where a member's data is set aside. `label` is a workflow's ID or a time. */
+export const keptDirectoryOf = (memberDirectory: string, label: string): string =>
+  `${memberDirectory}-before-${label.replaceAll(":", "-")}`;
+
 /** Returns the earlier data directories that the agent has set aside, because they may hold writes that no other site has. */
 export async function listKeptDirectories(memberDirectory: string): Promise<string[]> {
   const parent = dirname(memberDirectory);
   return (await listDirectory(parent))
-    .filter((name) => name.startsWith(`${basename(memberDirectory)}-before-`))
+    .filter((name) => name.startsWith(keptDirectoryOf(basename(memberDirectory), "")))
     .map((name) => join(parent, name));
 }
 

@@ -3,6 +3,7 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileSize, listDirectory, makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
+import { keptDirectoryOf } from "../../shared/clone-space.ts";
 import { MARIADB_USER_DIRECTORY } from "../config/user-config.ts";
 import { mariadbLayout } from "../layout.ts";
 import { mayHaveOriginalValues } from "../status/formerly-generated.ts";
@@ -32,9 +33,7 @@ export async function keepOriginalValues(
   const { datadir } = mariadbLayout(memberDirectory);
   if ((await fileSize(datadir)) === null || !(await mayHaveOriginalValues(datadir, stagingDirectory)))
     return "";
-  const asideDirectory = await makeDirectory(
-    `${memberDirectory}-before-${clock.wall().replaceAll(":", "-")}`,
-  );
+  const asideDirectory = await makeDirectory(keptDirectoryOf(memberDirectory, clock.wall()));
   await rename(datadir, join(asideDirectory, "data"));
   return `; the old data directory was moved to ${asideDirectory}: it may have the only original values of columns that were generated`;
 }

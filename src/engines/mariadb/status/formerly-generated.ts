@@ -45,6 +45,8 @@ const existsQuery = (name: string): string =>
   `SELECT 1 FROM information_schema.TABLES WHERE CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = BINARY ${mariadbLiteral(name)}`;
 const namesWith = (prefix: string, text: string): string[] =>
   text.split("\n").flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
+const readFormerTables = async (file: string): Promise<string[]> =>
+  namesWith(FORMER, (await readText(file)) ?? "");
 
 /** The name in outlast.kept under which a primary leaves its former tables for clones, one per line. */
 export const INHERITED_TABLES = "formerly generated";
@@ -71,10 +73,8 @@ export async function recordInheritedTables(
 
 /** Whether a clone has inherited a table that the data in `datadir` does not list, so that this data may have the only original values. */
 export async function mayHaveOriginalValues(datadir: string, stagingDirectory: string): Promise<boolean> {
-  const formerIn = async (directory: string) =>
-    namesWith(FORMER, (await readText(join(directory, LIST_FILE))) ?? "");
-  const listed = await formerIn(datadir);
-  return (await formerIn(stagingDirectory)).some((name) => !listed.includes(name));
+  const listed = await readFormerTables(join(datadir, LIST_FILE));
+  return (await readFormerTables(join(stagingDirectory, LIST_FILE))).some((name) => !listed.includes(name));
 }
 
 export function formerlyGeneratedTables(
@@ -140,7 +140,7 @@ export function formerlyGeneratedTables(
     recordFailedSearch,
     isFormer: (name) => former.includes(name),
     async reload(isUnsearched) {
-      former = namesWith(FORMER, (await readText(file)) ?? "");
+      former = await readFormerTables(file);
       failure = null;
       if (!isUnsearched) searchFailure = { count: 0, cause: "" };
       return former;

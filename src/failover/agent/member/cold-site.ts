@@ -6,6 +6,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import { unreviewedRestoreProblems } from "../standby/unreviewed-writes.ts";
 import { type MemberRequests, CLONE_TIMEOUT_MS, DEMOTE_GRACE_MS } from "./requests.ts";
 import { type DiscardDataOptions, clearDataDirectory } from "./discard-data.ts";
+import { keptDirectoryOf } from "../../../engines/shared/clone-space.ts";
 
 export interface ColdSiteOptions extends Omit<DiscardDataOptions, "withdrawals"> {
   /** Absent if the plan has no backups. */
@@ -38,7 +39,7 @@ export function startColdSite(options: ColdSiteOptions): ColdSite {
   const isRestoreCurrent = () => leaseRevisionAtRestore === state().view?.lease?.revision;
 
   async function setAside(): Promise<string> {
-    const asideDirectory = `${spec.memberDirectory}-before-${clock.wall().replaceAll(":", "-")}`;
+    const asideDirectory = keptDirectoryOf(spec.memberDirectory, clock.wall());
     await member.stop(DEMOTE_GRACE_MS);
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     await clearDataDirectory(engine, spec.memberDirectory, asideDirectory);

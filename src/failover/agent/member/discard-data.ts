@@ -11,6 +11,7 @@ import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { RECONNECT_MAX_MS } from "../lease/reconnecting-voters.ts";
 import type { DataMember } from "./data-member.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
+import { keptDirectoryOf } from "../../../engines/shared/clone-space.ts";
 
 export interface DiscardDataOptions {
   readonly engine: Pick<EngineProcess, "removeData" | "setAside" | "siteConfigFiles">;
@@ -133,7 +134,7 @@ export async function discardWithdrawnData(
   { engine, spec, member, metadataFile }: DiscardDataOptions,
 ): Promise<string> {
   const asideDirectory =
-    mayBeUnique && (await member.hasData()) ? `${spec.memberDirectory}-before-${workflowId}` : null;
+    mayBeUnique && (await member.hasData()) ? keptDirectoryOf(spec.memberDirectory, workflowId) : null;
   await clearDataDirectory(engine, spec.memberDirectory, asideDirectory);
   await metadataFile.update(() => ({ emptiedFor: workflowId, promoted: null }));
   return asideDirectory === null
