@@ -81,13 +81,17 @@ export function processActivity(pid: number): ProcessActivity | null {
   return { isStopped: /^[Tt]$/.test(fields[0] ?? ""), pageFaults: fields[7] ?? "" };
 }
 
-function isInUse(pid: number): boolean {
+/** "foreign" means that the process belongs to a user whom this one may not signal. */
+export function processAccess(pid: number): "permitted" | "foreign" | "none" {
   try {
-    return process.kill(pid, 0);
+    process.kill(pid, 0);
+    return "permitted";
   } catch (cause) {
-    return (cause as NodeJS.ErrnoException).code === "EPERM"; // the process belongs to another user
+    return (cause as NodeJS.ErrnoException).code === "EPERM" ? "foreign" : "none";
   }
 }
+
+const isInUse = (pid: number): boolean => processAccess(pid) !== "none";
 
 export function isProcessRunning(identity: ProcessIdentity, platform = process.platform): boolean {
   if (platform !== "linux") return identity.boot === platform && isInUse(identity.pid);
@@ -103,4 +107,18 @@ export function isProcessRunning(identity: ProcessIdentity, platform = process.p
     if (ids.includes(String(identity.pid))) return true;
   }
   return false;
+}
+
+/** Scans /proc, because not every kernel has /proc/PID/task/TID/children. For Linux only. */
+export function descendantsOf(ancestor: number): ProcessIdentity[] {
+  const stats = readdirSync("/proc").flatMap((entry) =>
+    /^\d+$/.test(entry) ? (readProc(`/proc/${entry}/stat`) ?? []) : [],
+  );
+  const byParent = Map.groupBy(stats, (stat) => Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]));
+  const below = (parent: number): ProcessIdentity[] =>
+    (byParent.get(parent) ?? []).flatMap((stat) => {
+      const pid = Number.parseInt(stat, 10);
+      return [{ pid, startTicks: startTicksOf(stat), boot: bootId() }, ...below(pid)];
+    });
+  return below(ancestor);
 }

@@ -1,7 +1,7 @@
 // Deletion and verification on a real restic repository that is damaged, or in use by others.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { globSync, statSync } from "node:fs";
+import { existsSync, globSync, statSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +17,8 @@ import { parseTargetUrl } from "../../../src/engines/connection-string/target-ur
 import { provideSystemTools } from "../../../src/platform/provisioning/system-tools.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
-import { runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
+import { until } from "../../support/until.ts";
 import { createQuickRepository } from "./quick-repository.ts";
 
 const signal = AbortSignal.timeout(280_000);
@@ -204,4 +205,60 @@ test("verify takes no lock and raises no alarm while archiving and retention run
     calls.filter((call) => !call.includes("--no-lock")),
     [],
   );
+});
+
+test("a lock that another process releases between restic's listing and its read does not delay a backup", async (t) => {
+  const { root, path, open, files } = await setUp(t);
+  const [wrapper, released] = [join(root, "restic"), join(path, "locks", "ab".repeat(32))];
+  // A dangling link is listed but cannot be read. It appears between restic's two checks, so restic has a lock of its own by then.
+  const script = `#!/bin/sh
+rm -f ${released}
+if mkdir ${root}/first 2>/dev/null; then
+  timeout 20 sh -c 'until ls ${path}/locks | grep -q .; do :; done; ln -s missing ${released}' >/dev/null 2>&1 &
+fi
+exec ${program} "$@"
+`;
+  await writeFile(wrapper, script, { mode: 0o755 });
+  // restic 0.14 would retry for over 40 s.
+  await open(wrapper).storeRecord(EXAMPLE_BACKUP_RECORD, AbortSignal.timeout(30_000));
+  assert.equal((await files()).length, 1);
+  await rm(released, { force: true });
+  assert.deepEqual(await readdir(join(path, "locks")), []);
+});
+
+const needsRoot = { skip: process.getuid?.() !== 0 && "needs root" };
+/** It may read every file, but cannot signal root's processes. */
+const AS_OTHER_USER = [
+  "setpriv",
+  "--reuid=65534",
+  "--inh-caps=+dac_override",
+  "--ambient-caps=+dac_override",
+];
+
+test("retention waits for the lock of another user's running backup", needsRoot, async (t) => {
+  const { root, path } = await setUp(t);
+  const [restic, passwordFile] = [join(root, "restic"), join(root, "password")];
+  const locks = async () => (await readdir(join(path, "locks"))).filter((name) => /^\w{64}$/.test(name));
+  const argv = [program, "--no-cache", "-r", path, "-p", passwordFile, "backup", "--stdin"];
+  await using backup = await startProcess(argv, { stdio: ["pipe", "ignore", "ignore"] });
+  const held = await until("the backup has its lock", 60_000, async () => (await locks())[0] ?? null);
+  // The second attempt follows the first removal of stale locks.
+  const wrapper = `#!/bin/sh
+if [ "$1" = prune ] && ! mkdir ${root}/first 2>/dev/null; then touch ${root}/second; fi
+exec ${program} "$@"
+`;
+  await writeFile(restic, wrapper, { mode: 0o755 });
+  const module = import.meta.resolve("../../../src/storage/backup/repository/restic-repository.ts");
+  const parameters = [
+    { storage: { kind: "folder", path }, passwordFile },
+    { restic, cacheDirectory: root },
+  ];
+  const script = `const { openResticRepository } = await import(${JSON.stringify(module)});
+await openResticRepository(...${JSON.stringify(parameters)}).drop([], true, AbortSignal.timeout(60_000));`;
+  const pruning = runCommandOk([...AS_OTHER_USER, process.execPath, "--input-type=module", "-e", script]);
+  await until("the prune is attempted again", 60_000, () => existsSync(join(root, "second")));
+  assert.ok((await locks()).includes(held));
+  backup.process.kill("SIGKILL");
+  await pruning;
+  assert.deepEqual(await locks(), []);
 });

@@ -11,6 +11,7 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { readText, fileSize } from "../../../platform/runtime/files/files.ts";
 import { type CommandResult, runCommand, type RunCommandOptions } from "../../../platform/runtime/process.ts";
 import type { Environment } from "../s3/bucket.ts";
+import { mayHaveForeignLock } from "./foreign-locks.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { type IdlePeriod, type PeerCheck, type WatchedRun, withResticWatchdog } from "./restic-watchdog.ts";
 import { refuseRootInServiceRepository } from "./service-owner.ts";
@@ -57,6 +58,8 @@ const LOCK_WAIT_MS = 30_000;
 const LOCKED_RETRY_MS = 1_000;
 /** restic 0.14 retries each file that was deleted under it for most of a minute. */
 const RETRIES_DELETED_FILE = /returned error, retrying after .*(?:no such file|does not exist)/;
+/** That includes the lock of a process that ends while this one checks the locks, which it does before anything else. */
+const RETRIES_RELEASED_LOCK = new RegExp(`Load\\(<lock/.*${RETRIES_DELETED_FILE.source}`);
 const RESTARTS = 5;
 const WRITING_COMMANDS = ["backup", "forget", "prune", "rebuild-index"];
 
@@ -120,15 +123,31 @@ export function resticCalls(
         const isLocked = cause instanceof OutlastError && cause.failure.code === "REPOSITORY_LOCKED";
         if (!isLocked || clock.nowMs() > deadlineMs) throw cause;
       }
-      await callOnce(["unlock"], signal, {});
+      await removeStaleLocks(signal);
       await clock.sleep(LOCKED_RETRY_MS, signal);
     }
   }
+
+  async function removeStaleLocks(signal: AbortSignal): Promise<void> {
+    // A lock that cannot be read has normally been released. `unlock` reports a repository that fails.
+    const outputOf = async (args: readonly string[]) =>
+      (await callUnless(RETRIES_DELETED_FILE, [...args, "--no-lock"], signal, { acceptedCode: 1 }))?.stdout ??
+      "";
+    if (!(await mayHaveForeignLock(outputOf))) await read(["unlock"], signal, {});
+  }
+
+  /** A restic that is stopped while it checks the other locks leaves its own behind. */
   const call = (
     args: readonly string[],
     signal: AbortSignal,
     options: ResticCallOptions = {},
-  ): Promise<CommandResult> => unlocking(signal, () => callOnce(args, signal, options));
+  ): Promise<CommandResult> =>
+    unlocking(signal, () =>
+      restarting(args, signal, options, {
+        on: RETRIES_RELEASED_LOCK,
+        cleanUp: () => removeStaleLocks(signal),
+      }),
+    );
 
   async function callOnce(
     args: readonly string[],
@@ -158,30 +177,48 @@ export function resticCalls(
     return result;
   }
 
-  /** Runs a read-only command without a lock. If retention deletes a file that it has already listed, it starts again. */
-  async function read(
+  /** Stops restic and returns null as soon as its error output matches `pattern`. */
+  async function callUnless(
+    pattern: RegExp,
     args: readonly string[],
     signal: AbortSignal,
     options: ResticCallOptions,
-  ): Promise<CommandResult> {
-    const unlocked = [...args, "--no-lock"];
-    for (let restart = 0; restart < RESTARTS; restart += 1) {
-      const stale = new AbortController();
-      const onOutput = (output: string) => {
-        options.onStderr?.(output);
-        if (RETRIES_DELETED_FILE.test(output)) stale.abort();
-      };
-      try {
-        return await callOnce(unlocked, AbortSignal.any([signal, stale.signal]), {
-          ...options,
-          onStderr: onOutput,
-        });
-      } catch (cause) {
-        if (signal.aborted || !stale.signal.aborted) throw cause;
-      }
+  ): Promise<CommandResult | null> {
+    const matched = new AbortController();
+    const onStderr = (output: string) => {
+      options.onStderr?.(output);
+      if (pattern.test(output)) matched.abort();
+    };
+    try {
+      return await callOnce(args, AbortSignal.any([signal, matched.signal]), { ...options, onStderr });
+    } catch (cause) {
+      if (signal.aborted || !matched.signal.aborted) throw cause;
+      return null;
     }
-    return await callOnce(unlocked, signal, options);
   }
+
+  /** Starts the command again if its error output matches `restart.on`, which is quicker than restic's own retries. */
+  async function restarting(
+    args: readonly string[],
+    signal: AbortSignal,
+    options: ResticCallOptions,
+    restart: { readonly on: RegExp; readonly cleanUp?: () => Promise<unknown> },
+  ): Promise<CommandResult> {
+    for (let count = 0; count < RESTARTS; count += 1) {
+      const result = await callUnless(restart.on, args, signal, options);
+      if (result !== null) return result;
+      await restart.cleanUp?.();
+    }
+    return await callOnce(args, signal, options);
+  }
+
+  /** Runs a command without a lock. If retention deletes a file that it has already listed, it starts again. */
+  const read = (
+    args: readonly string[],
+    signal: AbortSignal,
+    options: ResticCallOptions,
+  ): Promise<CommandResult> =>
+    restarting([...args, "--no-lock"], signal, options, { on: RETRIES_DELETED_FILE });
 
   return { where, env, cacheDirectory, fail, call, read, unlocking, command, watched };
 }
