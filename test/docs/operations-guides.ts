@@ -63,6 +63,9 @@ export const RUN_BY = {
     operate: ["Upgrade a standby", "Switch over and rebuild indexes"],
   },
   "test/engines/mariadb/divergent-replay.test.ts": { failover: ["Recover divergent writes"] },
+  "test/engines/mariadb/slow/unique-values.test.ts": {
+    failover: ["Original values after a MariaDB failover"],
+  },
   "test/docs/security-guide.test.ts": {
     security: ["Enable TLS", "Users and roles", "Renew certificates", "Revoke a certificate"],
   },

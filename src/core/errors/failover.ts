@@ -202,7 +202,7 @@ export const FAILOVER_ERRORS = {
     meaning:
       "A standby must be reseeded, but there is not enough disk space for the clone next to its old data.",
     remedy:
-      "Free the amount of space in the message, and the reseed starts automatically. Alternatively, run 'outlast reinitialise SITE --reason TEXT', which discards the old data first if the clone does not fit beside it.",
+      "Free the amount of space in the message, and the reseed starts automatically. Alternatively, run 'outlast reinitialise SITE --reason TEXT', which discards the old data first if the clone does not fit beside it, unless that data may have values that no other site has.",
   },
   PEER_UNREACHABLE: {
     exitCodes: [],
@@ -321,11 +321,11 @@ export const FAILOVER_ERRORS = {
       "If the request was refused, follow the message. Otherwise, check store/member.log in the agent's data directory and restart the agent, which retries.",
   },
   DIVERGENT_WRITES_UNREVIEWED: {
-    exitCodes: [],
+    exitCodes: [5],
     meaning:
-      "A site may have acknowledged writes that the primary lacks, because it had diverged from a forced recovery or from a primary that was rolled back, because it was promoted outside Outlast, as with pg_promote(), or because it was a MariaDB replica with writes or rows of its own and was cloned automatically.",
+      "A site may have acknowledged writes that the primary lacks, because it had diverged from a forced recovery or from a primary that was rolled back, because it was promoted outside Outlast, as with pg_promote(), or because it was a MariaDB replica with writes or rows of its own and was cloned automatically. It is also reported if a MariaDB primary may lack rows or generated values that a former primary had; only then does status exit with 5.",
     remedy:
-      "Look for writes that you need under divergent/ and member-before-* in the agent's data directory, then remove unreviewed-writes.txt there.",
+      "Look for writes that you need under divergent/ and member-before-* in the agent's data directory, then remove the file that the message names: unreviewed-writes.txt or member-unreviewed-tables.txt.",
   },
   RESTORE_UNREVIEWED: {
     exitCodes: [5],

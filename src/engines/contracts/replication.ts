@@ -29,6 +29,15 @@ export interface EngineReplication {
   readonly restartedPrimaryCheck?: RestartedPrimaryCheck;
   /** A reseed keeps the old data until the clone is complete, and fails with NO_SPACE_FOR_CLONE if both do not fit. */
   readonly clonesBesideData?: true;
+  /**
+   * Returns null unless a stopped member may have values that the source lacks, although its log shows no divergence. A reseed moves such data
+   * aside by itself, so this is for callers that would remove or move it first. Throws if the source does not answer.
+   */
+  readonly findUniqueValues?: (
+    member: MemberSpec,
+    source: MemberAddress,
+    signal: AbortSignal,
+  ) => Promise<UniqueValues | null>;
   /** The primary can have no standbys, so other sites get the data only from backups. */
   readonly withoutStandbys?: true;
   /**
@@ -36,6 +45,14 @@ export interface EngineReplication {
    * failover.
    */
   attach(spec: ReplicatedMemberSpec): ReplicatedMember;
+}
+
+export interface UniqueValues {
+  /** Completes "the data may have". */
+  readonly what: string;
+  readonly directory: string;
+  /** Makes the member report the values from now on. Call it before the data is moved aside. */
+  readonly report: () => Promise<void>;
 }
 
 /** The ports of a site whose member is fenced. */
@@ -55,11 +72,25 @@ export interface ReplicatedMemberSpec {
   readonly plan: Plan;
 }
 
+export interface HandoverResult {
+  /** The position that the next primary must have, or null if that from before the shutdown suffices. */
+  readonly position: number | null;
+  /** Whether the engine has shut down without an error, and `position` covers all that it wrote. */
+  readonly isClean: boolean;
+}
+
+export const FAILED_HANDOVER: HandoverResult = { position: null, isClean: false };
+
 export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
   /** Idempotent. If a precondition does not hold, fails definitely instead of waiting. */
   perform(action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>>;
   /** Present if the engine can drain a running primary before a switchover. */
   readonly drain?: EngineDrain;
+  /**
+   * Present if the next primary needs what this one writes while it shuts down. Shuts the fenced primary down and sends that to
+   * `target`, within a bounded time.
+   */
+  readonly handOver?: (target: string, signal: AbortSignal) => Promise<HandoverResult>;
   /**
    * Present if a standby can have lower limits than its primary. Returns why it needs a restart to raise them, or null.
    */

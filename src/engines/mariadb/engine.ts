@@ -7,6 +7,7 @@ import { mariadbEngineClient } from "./client.ts";
 import { hasMariadbData, readMariadbDataVersion } from "./data/initialise.ts";
 import { mariadbPasswordFile } from "./connection/credentials.ts";
 import { removeMariadbData, setMariadbDataAside } from "./data/discard.ts";
+import { findUniqueValues } from "./data/unique-values.ts";
 import { mariadbLaunch } from "./launch.ts";
 import { MARIADB_PORTS } from "./ports.ts";
 import { provisionMariadb } from "./provision.ts";
@@ -37,6 +38,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
       discardsUnappliedLog: true,
       restartedPrimaryCheck: "before",
       clonesBesideData: true,
+      findUniqueValues,
       attach: (spec) => attachReplicatedMariadb(spec, clock),
     },
   };

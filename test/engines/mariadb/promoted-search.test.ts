@@ -53,8 +53,16 @@ async function watch(t: TestContext, wasReplica: boolean, failedPolls: number): 
     );
   };
   const checkpointFile = checkpointFileOf(memberDirectory);
+  const originals = { review: async () => true, recordCompared: async () => undefined };
   await watchPrimaryTables(
-    { uncompared, formerlyGenerated: { ...tables, searchBinlog }, list, query: list, signal: t.signal },
+    {
+      uncompared,
+      formerlyGenerated: { ...tables, searchBinlog },
+      originals,
+      list,
+      query: list,
+      signal: t.signal,
+    },
     { unlogged: { query } as MariadbPool, checkpointFile, wasReplica, clock: { ...systemClock, sleep } },
   );
   assert.deepEqual([existsSync(checkpointFile), tables.problems(true)], [false, []]);

@@ -70,7 +70,13 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
     const writer = await createConnection({ socketPath: socketOf(primary), user: "root" });
     const over = new AbortController();
     const toggling = (async () => {
-      while (!over.signal.aborted) await writer.query("UPDATE shop.flag SET isSet = NOT isSet");
+      while (!over.signal.aborted) {
+        for (let count = 0; count < 200; count += 1)
+          await writer.query("UPDATE shop.flag SET isSet = NOT isSet");
+        // Nothing is compared while the replica lags, and this writer can outrun it.
+        const [{ position } = {}] = await sql(primary, "SELECT @@gtid_binlog_pos AS position");
+        await sql(replica, `SELECT MASTER_GTID_WAIT('${String(position)}', 60)`);
+      }
     })();
     const lastRange = "WHERE region = 'c' AND n = ~17999";
     const tables = ["keyless", "large", "versioned"];

@@ -41,6 +41,12 @@ export async function recordChangedColumns(
   if (names.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), `${names.join("\n")}\n`);
 }
 
+/** Returns the DATABASE.TABLE names in the list. A list that cannot be read has none, and is reported by `changedColumnProblems`. */
+export async function readChangedTables(memberDirectory: string): Promise<string[]> {
+  const list = await orDiskFailure(readText(join(mariadbLayout(memberDirectory).datadir, LIST_FILE)));
+  return (list.kind === "done" ? list.value : null)?.match(/^.+(?=\.)/gm) ?? [];
+}
+
 /**
  * Reports the clone's list and `comparedTables`, the DATABASE.TABLE names from the row comparison, as one problem. It is not
  * blocking, because every replica may have the same difference, and none could then take a switchover.
@@ -69,7 +75,7 @@ export async function changedColumnProblems(
       warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${name} has other values than ${source} in stored generated columns, for example after a write under another div_precision_increment or time zone: ${listSomeNames(names)}`,
-        `while the primary has the original values, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
+        `if ${name} was the primary before, it may have the original values (docs/how-to/failover.md#original-values-after-a-mariadb-failover); while the primary has them, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
       ),
     );
   return problems.map((problem) => ({ ...problem, unverified: true }));

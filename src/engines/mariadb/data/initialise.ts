@@ -14,13 +14,11 @@ import {
 } from "../../../platform/runtime/files/files.ts";
 import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { newId } from "../../../platform/runtime/random.ts";
-import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { TransferProgress, MemberSpec, ActionProof, MemberAddress } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { listKeptDirectories } from "../../shared/clone-space.ts";
 import { pollUntilObserved } from "../../shared/running-member.ts";
 import { refuseIfRunning, runEngineTool, describeMemberData } from "../../shared/stopped-member.ts";
-import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";
 import { withMaintenanceServer } from "./maintenance-server.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { findChangedColumns, recordChangedColumns } from "./changed-columns.ts";
@@ -42,9 +40,9 @@ import { requireCredentials, writeReplicationSource, writeUserConfig } from "../
 import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
-import { keepOriginalValues } from "./discard.ts";
+import { checkLoadedClone, keepUniqueValues } from "./unique-values.ts";
 import { recordInheritedTables } from "../status/formerly-generated.ts";
-import { readStoredTexts, type StoredTexts } from "../replication/stored-texts.ts";
+import { readPeerTexts, readStoredTexts } from "../replication/stored-texts.ts";
 import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
@@ -188,6 +186,7 @@ export async function bootstrapMariadb(context: ActionContext): Promise<Outcome<
   return done({ what: `initialised cluster ${identity.system}`, timeline: 1, position: 0 });
 }
 
+const SOURCE_QUERY_MAX_MS = 60_000;
 const POLL_MS = 1_000;
 
 /** The pause after measuring a clone, as a multiple of the time that it took. */
@@ -244,7 +243,7 @@ async function clone(
     (await listKeptDirectories(member.memberDirectory)).length > 0;
   try {
     if (member.hasUserDatabases === true) {
-      const sourceTexts = await readSourceTexts(member, source, signal);
+      const sourceTexts = await readPeerTexts(member, source, SOURCE_QUERY_MAX_MS, signal);
       if (sourceTexts.kind !== "done") return sourceTexts;
       await writeUserConfig(member, storedUserSettings(sourceTexts.value));
       const innodbCheck = await refuseSharedInnodbFiles(context);
@@ -296,16 +295,20 @@ async function clone(
         if (storedTexts.kind !== "done") return storedTexts;
         // Losing the source now must not fail the clone.
         const current =
-          member.hasUserDatabases === true ? await readSourceTexts(member, source, serverSignal) : null;
+          member.hasUserDatabases === true
+            ? await readPeerTexts(member, source, SOURCE_QUERY_MAX_MS, serverSignal)
+            : null;
         const currentTexts = current?.kind === "done" ? current.value : null;
         await recordInheritedTables(stagingDirectory, storedTexts.value, currentTexts);
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
         if (positioned.kind !== "done") return positioned;
-        return mapOutcome(await startBinlogAt(connections, serverSignal), (started) => ({
-          ...started,
-          changedColumns,
-        }));
+        const started = await startBinlogAt(connections, serverSignal);
+        if (started.kind !== "done") return started;
+        return mapOutcome(
+          await checkLoadedClone(member, stagingDirectory, connections, currentTexts, serverSignal),
+          (uniqueTables) => ({ ...started.value, changedColumns, uniqueTables }),
+        );
       },
     );
     if (loaded.kind !== "done") return loaded;
@@ -319,7 +322,7 @@ async function clone(
     ];
     const exceptions = inexactData.length === 0 ? "" : ` (exactly, except for ${inexactData.join(", ")})`;
     const origin = `cloned from ${source.name}${exceptions}`;
-    const keep = () => keepOriginalValues(member.memberDirectory, stagingDirectory, clock);
+    const keep = () => keepUniqueValues(member.memberDirectory, loaded.value.uniqueTables, clock);
     return await installLoadedData(member, stagingDirectory, source, origin, loaded.value, keep);
   } finally {
     await removeTree(dumpDirectory);
@@ -349,17 +352,6 @@ export async function installLoadedData(
     timeline: identity.timelines.at(-1)?.timeline ?? 0,
     position: gtidSequenceOf(position),
   });
-}
-
-const SOURCE_QUERY_MAX_MS = 60_000;
-
-async function readSourceTexts(
-  member: MemberSpec,
-  source: MemberAddress,
-  signal: AbortSignal,
-): Promise<Outcome<StoredTexts>> {
-  await using connections = startMariadbAgentPool(mariadbPeerOptions(member, source), 1);
-  return await withTimeout(SOURCE_QUERY_MAX_MS, signal, (deadline) => readStoredTexts(connections, deadline));
 }
 
 /** Starts the binlog at the clone's position, so that a replica that later requests older events gets an error. */

@@ -45,6 +45,7 @@ import { hasDiverged } from "../status/replica-position.ts";
 import { writeReplicationSource } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
 import { lacksOwnTransactions, readSourceGtids } from "./own-transactions.ts";
+import { ensureCheckpoint } from "../status/redefined-tables.ts";
 
 interface SourceStatus {
   readonly system: string;
@@ -231,6 +232,7 @@ export async function rewindMariadb(
     });
   }
   await writeClusterIdentity(datadir, recovered.value);
+  await ensureCheckpoint(member, "stopped");
   const written = await writeReplicationSource(member, source);
   if (written.kind !== "done") return written;
   await removeTree(rewindMarker);

@@ -14,7 +14,7 @@ import type { MemberSpec } from "../../contracts/engine.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import type { MariadbRow } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
-import type { StoredTexts } from "../replication/stored-texts.ts";
+import { storedLines, type StoredTexts } from "../replication/stored-texts.ts";
 import { checkpointFileOf, findRedefinedTables, type RedefinitionSearch } from "./redefined-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
@@ -36,6 +36,8 @@ export interface FormerlyGeneratedTables {
   /** For a search that could not begin. */
   recordFailedSearch(cause: string): void;
   isFormer(name: string): boolean;
+  /** Whether no table is a former one. */
+  isEmpty(): boolean;
   /** Reads the file without changing it, and returns the tables to report. `isUnsearched` keeps a failed search reported. */
   reload(isUnsearched: boolean): Promise<readonly string[]>;
   problems(isPrimary: boolean): SiteProblem[];
@@ -45,8 +47,13 @@ const existsQuery = (name: string): string =>
   `SELECT 1 FROM information_schema.TABLES WHERE CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = BINARY ${mariadbLiteral(name)}`;
 const namesWith = (prefix: string, text: string): string[] =>
   text.split("\n").flatMap((line) => (line.startsWith(prefix) ? line.slice(prefix.length) : []));
-const readFormerTables = async (file: string): Promise<string[]> =>
-  namesWith(FORMER, (await readText(file)) ?? "");
+
+export async function readListedTables(
+  datadir: string,
+): Promise<{ readonly generated: readonly string[]; readonly former: readonly string[] }> {
+  const text = (await readText(join(datadir, LIST_FILE))) ?? "";
+  return { generated: namesWith(GENERATED, text), former: namesWith(FORMER, text) };
+}
 
 /** The name in outlast.kept under which a primary leaves its former tables for clones, one per line. */
 export const INHERITED_TABLES = "formerly generated";
@@ -54,27 +61,23 @@ export const INHERITED_TABLES = "formerly generated";
 /** Stands for the tables that a promoted member has yet to find in its binlog. */
 export const UNKNOWN_TABLES = "*.*";
 
-export const inheritedTablesOf = (texts: StoredTexts): string[] =>
-  (texts.get(INHERITED_TABLES) ?? "").split("\n").filter((name) => name !== "");
+export const inheritedTablesOf = (texts: StoredTexts): string[] => storedLines(texts, INHERITED_TABLES);
 
 /** `atEnd` are the source's texts after the load, when a search that was running at the snapshot has normally ended. Null if it did not answer. */
+export const inheritedTablesAfter = (atSnapshot: StoredTexts, atEnd: StoredTexts | null): string[] => [
+  ...new Set([
+    ...inheritedTablesOf(atSnapshot).filter((name) => name !== UNKNOWN_TABLES),
+    ...inheritedTablesOf(atEnd ?? atSnapshot),
+  ]),
+];
+
 export async function recordInheritedTables(
   stagingDirectory: string,
   atSnapshot: StoredTexts,
   atEnd: StoredTexts | null,
 ): Promise<void> {
-  const names = new Set([
-    ...inheritedTablesOf(atSnapshot).filter((name) => name !== UNKNOWN_TABLES),
-    ...inheritedTablesOf(atEnd ?? atSnapshot),
-  ]);
-  const lines = [...names].map((name) => `${FORMER}${name}\n`);
+  const lines = inheritedTablesAfter(atSnapshot, atEnd).map((name) => `${FORMER}${name}\n`);
   if (lines.length > 0) await writeFileAtomic(join(stagingDirectory, LIST_FILE), lines.join(""));
-}
-
-/** Whether a clone has inherited a table that the data in `datadir` does not list, so that this data may have the only original values. */
-export async function mayHaveOriginalValues(datadir: string, stagingDirectory: string): Promise<boolean> {
-  const listed = await readFormerTables(join(datadir, LIST_FILE));
-  return (await readFormerTables(join(stagingDirectory, LIST_FILE))).some((name) => !listed.includes(name));
 }
 
 export function formerlyGeneratedTables(
@@ -82,7 +85,8 @@ export function formerlyGeneratedTables(
   uncompared: Pick<UncomparedTables, "isListed" | "isAtRisk">,
 ): FormerlyGeneratedTables {
   const { name: site, memberDirectory } = member;
-  const file = join(mariadbLayout(memberDirectory).datadir, LIST_FILE);
+  const { datadir } = mariadbLayout(memberDirectory);
+  const file = join(datadir, LIST_FILE);
   let former: readonly string[] = [];
   let failure: SiteProblem | null = null;
   let searchFailure = { count: 0, cause: "" };
@@ -139,8 +143,9 @@ export function formerlyGeneratedTables(
     },
     recordFailedSearch,
     isFormer: (name) => former.includes(name),
+    isEmpty: () => former.length === 0,
     async reload(isUnsearched) {
-      former = await readFormerTables(file);
+      ({ former } = await readListedTables(datadir));
       failure = null;
       if (!isUnsearched) searchFailure = { count: 0, cause: "" };
       return former;

@@ -11,8 +11,14 @@ import { fileSize, readText, removeTree, writeFileAtomic } from "../../../platfo
 import { mariadbLayout } from "../layout.ts";
 import { hasGeneratedColumns, nameOf, type RowRange } from "./row-ranges.ts";
 
-/** The ranges that differ, by table. A range includes generated columns if only they differ. */
-export type Differences = Map<string, RowRange>;
+/** A range includes generated columns if only they differ. */
+interface DifferingRange extends RowRange {
+  /** The site with which it was compared. Earlier releases did not record that. */
+  readonly source?: string | undefined;
+}
+
+/** By table. */
+export type Differences = Map<string, DifferingRange>;
 
 export interface DifferencesFile {
   /** Adds the recorded differences once, and later forgets them if the file has gone, as it does with a clone. */
@@ -29,6 +35,7 @@ const rangesSchema = z.array(
     table: z.object({ db: z.string(), name: z.string(), columns: columnsSchema, key: columnsSchema }),
     after: boundSchema,
     upTo: boundSchema,
+    source: z.string().optional(),
   }),
 );
 
@@ -38,7 +45,7 @@ const fileOf = (memberDirectory: string): string =>
 export const isGeneratedOnly = ({ table }: RowRange): boolean => hasGeneratedColumns(table);
 
 /** Returns null if the file is damaged. */
-async function readRanges(file: string): Promise<readonly RowRange[] | null> {
+async function readRanges(file: string): Promise<readonly DifferingRange[] | null> {
   return rangesSchema.safeParse(parseJsonOrNull((await readText(file)) ?? "[]")).data ?? null;
 }
 
@@ -46,6 +53,10 @@ async function readRanges(file: string): Promise<readonly RowRange[] | null> {
 export async function hasRecordedDivergence(memberDirectory: string): Promise<boolean> {
   return (await readRanges(fileOf(memberDirectory)))?.every(isGeneratedOnly) !== true;
 }
+
+/** Returns DATABASE.TABLE names, and none if the file is damaged. */
+export const readRecordedTables = async (memberDirectory: string): Promise<string[]> =>
+  ((await readRanges(fileOf(memberDirectory))) ?? []).map(({ table }) => nameOf(table));
 
 export function differencesFile(memberDirectory: string, differences: Differences): DifferencesFile {
   const file = fileOf(memberDirectory);

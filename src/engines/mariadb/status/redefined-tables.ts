@@ -8,18 +8,26 @@
 // The ranges overlap, so a column that neither list has was both added and changed within one range. A range is read only if the
 // server may have run an ALTER TABLE in it.
 import { join } from "node:path";
-import { fileSize, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { fileSize, listDirectory, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
-import { listStoredTables, type StoredTable } from "../backup/base/stored-tables.ts";
-import { binlogFileName, decodeBinlogPosition, encodeBinlogPosition } from "../backup/binlog/position.ts";
+import { type ListedStoredTable, listStoredTables, type StoredTable } from "../backup/base/stored-tables.ts";
+import {
+  binlogFileName,
+  binlogFileNumber,
+  decodeBinlogPosition,
+  encodeBinlogPosition,
+} from "../backup/binlog/position.ts";
 import type { NamedTable } from "../backup/binlog/rebuilt-tables.ts";
 import { tableKeyOf } from "../backup/findings/watched-tables.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
+import { readDefinitionFiles, tableKeyOfFile } from "../data/table-definitions.ts";
 import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { appliedStatements, readBinlogEnd } from "./applied-statements.ts";
-import { storedColumnChanges } from "./stored-column-changes.ts";
+import { recordOriginalTables } from "./original-tables.ts";
+import { keyWithColumns, storedColumnChanges } from "./stored-column-changes.ts";
 import { mayDifferOnReplica } from "./uncompared-tables.ts";
 
+const CHECKPOINT_FILE = "outlast.examined";
 /** A binlog position, the value of ALTER_COUNT there or "running", and the keys of the tables at risk. */
 const CHECKPOINT = /^(\d+) (\S+) (\S*)\n$/;
 /** When the server started or its status was flushed, and how many ALTER TABLE statements it has begun since. */
@@ -34,7 +42,7 @@ interface BinlogMark {
 }
 
 export interface StoredTableList {
-  readonly tables: readonly StoredTable[];
+  readonly tables: readonly ListedStoredTable[];
   readonly before: BinlogMark;
   readonly after: BinlogMark;
 }
@@ -60,7 +68,37 @@ export interface RedefinitionSearch {
 }
 
 export const checkpointFileOf = (memberDirectory: string): string =>
-  join(mariadbLayout(memberDirectory).datadir, "outlast.examined");
+  join(mariadbLayout(memberDirectory).datadir, CHECKPOINT_FILE);
+
+const keysAtRisk = (tables: readonly StoredTable[]): string[] =>
+  tables.filter(mayDifferOnReplica).map(tableKeyOf);
+const formatCheckpoint = ({ position, alterCount }: BinlogMark, keys: readonly string[]): string =>
+  `${position} ${alterCount} ${[...new Set(keys)].join("+")}\n`;
+
+/** A clone may apply an ALTER TABLE before its first list. `clone` reads the server that has loaded the dump and reset its binlog. */
+export async function writeFirstCheckpoint(stagingDirectory: string, clone: MariadbRowQuery): Promise<void> {
+  const keys = keysAtRisk(await listStoredTables(clone));
+  const mark = { position: await readBinlogEnd(clone), alterCount: "running" };
+  await writeFileAtomic(join(stagingDirectory, CHECKPOINT_FILE), formatCheckpoint(mark, keys));
+}
+
+/** Call it before a member starts to replicate. A former primary has no checkpoint, and may apply an ALTER TABLE before its first list. */
+export async function ensureCheckpoint(
+  { memberDirectory, hasUserDatabases }: Pick<MemberSpec, "memberDirectory" | "hasUserDatabases">,
+  server: "running" | "stopped",
+): Promise<void> {
+  const checkpointFile = checkpointFileOf(memberDirectory);
+  if (hasUserDatabases !== true || ((await fileSize(checkpointFile)) ?? 0) > 0) return;
+  const { datadir } = mariadbLayout(memberDirectory);
+  const binlogs = (await listDirectory(datadir)).filter((name) => name.startsWith(`${BINLOG_NAME}.`));
+  const newest = binlogs.reduce((highest, name) => Math.max(highest, binlogFileNumber(name) ?? 0), 0);
+  // Every start opens a new file.
+  const position = encodeBinlogPosition({ file: server === "running" ? newest : newest + 1, offset: 0 });
+  const definitions = await readDefinitionFiles(datadir);
+  await recordOriginalTables(datadir, definitions);
+  const keys = definitions.map((file) => keyWithColumns(tableKeyOfFile(file), file.columns));
+  await writeFileAtomic(checkpointFile, formatCheckpoint({ position, alterCount: "running" }, keys));
+}
 
 /** After DDL has filled a binlog file, MariaDB briefly reports the new file's name with the old file's offset (MYSQL_BIN_LOG::write). */
 async function withinFile(memberDirectory: string, position: number): Promise<number> {
@@ -91,7 +129,9 @@ export async function findRedefinedTables(
       changes.track(statement);
     await record(tables.filter(changes.isChanged));
   }
-  const atRisk = list.tables.filter(mayDifferOnReplica).map(tableKeyOf);
-  const checkpoint = `${before.position} ${before.alterCount} ${atRisk.join("+")}\n`;
+  // A list lacks a table whose files an ALTER TABLE was exchanging just then.
+  const earlierKeys =
+    before.alterCount === after.alterCount || keys === "" ? [] : keys.replace(/:[^+]*/g, "").split("+");
+  const checkpoint = formatCheckpoint(before, [...keysAtRisk(list.tables), ...earlierKeys]);
   if (checkpoint !== text) await writeFileAtomic(file, checkpoint);
 }

@@ -11,16 +11,18 @@
 //
 // A table with stored generated columns is compared twice: first without them, then with them. A replica may compute those
 // columns itself, so a difference in them alone is no divergence, and it must not end the search for one.
-import { isDeepStrictEqual } from "node:util";
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
+import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";
+import { mariadbLayout } from "../layout.ts";
 import {
+  alteredRange,
   boundQuery,
   checksumQuery,
   columnsQuery,
@@ -29,6 +31,7 @@ import {
   hasGeneratedColumns,
   invalidDateQuery,
   nameOf,
+  openQuery,
   type RowRange,
   type TableName,
   withoutGeneratedColumns,
@@ -40,6 +43,14 @@ import {
   UNKNOWN_TABLES,
 } from "./formerly-generated.ts";
 import {
+  differingTablesOf,
+  noteUnreviewedTables,
+  publishDifferingTables,
+  unreviewedTableProblems,
+} from "./differing-tables.ts";
+import { sourceMatch } from "./matched-timeline.ts";
+import { originalTables } from "./original-tables.ts";
+import {
   type Differences,
   type DifferencesFile,
   differencesFile,
@@ -47,7 +58,13 @@ import {
 } from "./recorded-differences.ts";
 import { checkpointFileOf } from "./redefined-tables.ts";
 import { readStoredTexts } from "../replication/stored-texts.ts";
-import { listTables, nullIfQueryFailed, watchPrimaryTables } from "./table-listing.ts";
+import {
+  LIST_MAX_MS,
+  withoutTimeLimit,
+  listTables,
+  nullIfQueryFailed,
+  watchPrimaryTables,
+} from "./table-listing.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
@@ -68,10 +85,12 @@ const PASS_PAUSE_MS = 10_000;
 const CONFIRMATIONS = 10;
 /** How often a reported range is compared again, and a lagging replica is waited for. */
 const RETRY_MS = 2_000;
+/** Such a query has taken a second. */
+const TIMED_OUT_RETRY_MS = 1_000 * PAUSE_FACTOR;
 const QUERY_MAX_MS = 5_000;
-const LIST_MAX_MS = 60_000;
 /** A query holds a metadata lock, so it delays an ALTER TABLE by at most a second, and it never queues behind one. */
 const SESSION = "time_zone='+00:00', max_statement_time=1, lock_wait_timeout=0, sql_big_selects=1";
+const NO_SUCH_TABLE = 1146;
 const STATEMENT_TIMED_OUT = 1969;
 
 /** These outlast a change of the primary. */
@@ -94,7 +113,14 @@ function errorNumberOf(cause: unknown): number | null {
 
 const queryWithin = async (pool: MariadbPool, text: string, limitMs: number, signal: AbortSignal) =>
   orThrow(await withTimeout(limitMs, signal, (deadline) => pool.query({ text, readOnly: true }, deadline)));
-const withoutTimeLimit = (text: string): string => `SET STATEMENT max_statement_time = 0 FOR ${text}`;
+
+const startUnloggedPool = (member: MemberSpec) =>
+  startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
+
+const originalTablesOf = ({ memberDirectory }: MemberSpec, query: MariadbRowQuery) =>
+  originalTables(mariadbLayout(memberDirectory).datadir, query, (names) =>
+    noteUnreviewedTables(memberDirectory, names),
+  );
 
 async function watchAsPrimary(
   member: MemberSpec,
@@ -103,13 +129,15 @@ async function watchAsPrimary(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
+  // If the notice cannot be written, the comparison reports that failure and the differences stay recorded.
+  await noteUnreviewedTables(member.memberDirectory, [...findings.differences.keys()]);
   findings.differences.clear();
   await findings.recorded.save();
-  await using pool = startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
-  const list = (text: string) => queryWithin(pool, withoutTimeLimit(text), LIST_MAX_MS, signal);
+  await using unlogged = startUnloggedPool(member);
+  const list = (text: string) => queryWithin(unlogged, withoutTimeLimit(text), LIST_MAX_MS, signal);
   await watchPrimaryTables(
-    { ...findings, list, query: list, signal },
-    { unlogged: pool, checkpointFile: checkpointFileOf(member.memberDirectory), wasReplica, clock },
+    { ...findings, originals: originalTablesOf(member, list), list, query: list, signal },
+    { unlogged, checkpointFile: checkpointFileOf(member.memberDirectory), wasReplica, clock },
   );
 }
 
@@ -125,6 +153,7 @@ async function compareRows(
   await using replica = startMariadbAgentPool(member, 1, SESSION);
   await using primary = startMariadbAgentPool(peer, 1, SESSION);
   await using uncommitted = startMariadbAgentPool(peer, 1, `${SESSION}, tx_isolation='READ-UNCOMMITTED'`);
+  const match = sourceMatch(mariadbLayout(member.memberDirectory).datadir);
   let workMs = 0;
   let recheckAtMs = Number.NEGATIVE_INFINITY;
 
@@ -136,6 +165,7 @@ async function compareRows(
   }
   const list = (text: string) => timedReplicaQuery(withoutTimeLimit(text), LIST_MAX_MS);
   const listOrNull = (text: string) => list(text).catch(nullIfQueryFailed);
+  const originals = originalTablesOf(member, list);
   async function pause(atLeastMs = 0): Promise<void> {
     await clock.sleep(Math.max(atLeastMs, Math.min(PAUSE_MAX_MS, workMs * PAUSE_FACTOR)), signal);
     workMs = 0;
@@ -173,6 +203,12 @@ async function compareRows(
     return true;
   }
 
+  /** information_schema also leaves out a table that DDL has locked. Returns no difference if the table has been dropped, and otherwise null. */
+  async function differenceInUnlisted(table: TableName): Promise<0n | null> {
+    const result = await timedReplicaQuery(openQuery(table)).catch(errorNumberOf);
+    return result === NO_SUCH_TABLE ? 0n : null;
+  }
+
   /** Forgets a difference once it has been repaired. Each call takes the next table in turn. */
   async function recheck(): Promise<void> {
     await recorded.load();
@@ -180,14 +216,20 @@ async function compareRows(
     if (oldest === undefined || clock.nowMs() < recheckAtMs) return;
     const [name, range] = oldest;
     const current = comparedTableOf(range.table, await timedReplicaQuery(columnsQuery(range.table)));
-    const table = isGeneratedOnly(range) ? current : withoutGeneratedColumns(current);
-    // If the table has been dropped or altered, the next pass judges it again.
-    const isRepaired =
-      !isDeepStrictEqual(table, range.table) || (await differenceIn(range).catch(errorNumberOf)) === 0n;
+    const altered = alteredRange(range, isGeneratedOnly(range) ? current : withoutGeneratedColumns(current));
+    const difference =
+      current.columns.length === 0
+        ? await differenceInUnlisted(range.table)
+        : await differenceIn(altered).catch(errorNumberOf);
+    const isRepaired = difference === 0n;
+    // A new primary that is equal to this replica differs from the former one too.
+    if (isRepaired && (range.source ?? source.name) !== source.name)
+      await noteUnreviewedTables(member.memberDirectory, [name]);
     differences.delete(name);
-    if (!isRepaired) differences.set(name, range);
+    if (!isRepaired) differences.set(name, typeof difference === "bigint" ? { ...range, ...altered } : range);
     await recorded.save();
-    recheckAtMs = isRepaired ? recheckAtMs : clock.nowMs() + RETRY_MS;
+    const retryMs = difference === STATEMENT_TIMED_OUT ? TIMED_OUT_RETRY_MS : RETRY_MS;
+    recheckAtMs = isRepaired ? recheckAtMs : clock.nowMs() + retryMs;
   }
 
   /** A range for which the replica was lagging must be compared again. */
@@ -199,7 +241,7 @@ async function compareRows(
     // An ordinary column may have diverged since it was compared. The next pass reports that.
     const ordinary = { ...range, table: withoutGeneratedColumns(range.table) };
     if (hasGeneratedColumns(range.table) && (await differenceIn(ordinary)) !== 0n) return "changing";
-    differences.set(nameOf(range.table), range);
+    differences.set(nameOf(range.table), { ...range, source: source.name });
     await recorded.save();
     return "compared";
   }
@@ -210,23 +252,39 @@ async function compareRows(
     return range !== undefined && (hasGeneratedColumns(table) || !isGeneratedOnly(range));
   }
 
+  const primaryTexts = async () =>
+    orThrow(await withTimeout(QUERY_MAX_MS, signal, (deadline) => readStoredTexts(primary, deadline)));
+
   /** Equal rows prove nothing if the primary may have other values than its predecessor. */
   async function isListedByPrimary(name: string): Promise<boolean> {
-    const texts = await withTimeout(QUERY_MAX_MS, signal, (deadline) => readStoredTexts(primary, deadline));
-    return inheritedTablesOf(orThrow(texts)).some((listed) => listed === name || listed === UNKNOWN_TABLES);
+    return inheritedTablesOf(await primaryTexts()).some(
+      (listed) => listed === name || listed === UNKNOWN_TABLES,
+    );
   }
 
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
+    if (table.columns.length === 0) return; // It has been dropped, or DDL has locked it.
     const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
     if (signal.aborted) return;
     uncompared.recordTable(nameOf(table), result);
+    if (!differences.has(nameOf(table)))
+      match.recordTable(nameOf(table), ordinaryResult === "partial" ? ordinaryResult : result);
     if (result === "complete") {
+      if (!differences.has(nameOf(table))) await originals.recordCompared(nameOf(table));
       if (formerlyGenerated.isFormer(nameOf(table)) && (await isListedByPrimary(nameOf(table)))) return;
       await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
     } else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
       await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
+  }
+
+  async function recordMatch(tables: readonly TableName[]): Promise<void> {
+    const isCovered = uncompared.isListed() && uncompared.names().length === 0 && formerlyGenerated.isEmpty();
+    if (!isCovered || differences.size > 0 || signal.aborted) return;
+    await match.endPass(tables.map(nameOf), differingTablesOf(await primaryTexts()), (text) =>
+      query(primary, text),
+    );
   }
 
   /** Generated values are compared only up to the replica's last row, so that appended rows do not keep the range changing. */
@@ -237,7 +295,7 @@ async function compareRows(
 
   /** A column that uses no setting has the same values everywhere, as long as its dates are valid. */
   async function mayDifferIn(range: RowRange): Promise<boolean> {
-    const dates = uncompared.decisiveDates(nameOf(range.table));
+    const dates = hasGeneratedColumns(range.table) ? uncompared.decisiveDates(nameOf(range.table)) : [];
     return dates.length === 0 || (await timedReplicaQuery(invalidDateQuery(range, dates))).length > 0;
   }
 
@@ -275,11 +333,13 @@ async function compareRows(
       const { compared } = await listTables({
         uncompared,
         formerlyGenerated,
+        originals,
         list,
         query: (text) => query(replica, text),
         signal,
       });
       for (const table of compared) await compareTable(table);
+      await recordMatch(compared);
       for (
         const deadlineMs = clock.nowMs() + PASS_PAUSE_MS;
         !signal.aborted && clock.nowMs() < deadlineMs;
@@ -304,6 +364,8 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
   let hasFollowed = false;
   let failure: string | null = null;
 
+  const recordFailure = (cause: Error) => void (failure = cause.message);
+
   function compareWith(leader: string | null): void {
     current?.stop.abort();
     const stop = new AbortController();
@@ -315,10 +377,17 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
         const findings = { differences, recorded, uncompared, formerlyGenerated };
         const isPromoted = hasFollowed;
         if (source !== undefined) hasFollowed = leader !== member.name;
-        if (leader === member.name) await watchAsPrimary(member, findings, isPromoted, clock, stop.signal);
-        else if (source !== undefined) await compareRows(member, source, findings, clock, stop.signal);
+        if (source === undefined) return;
+        await using unlogged = startUnloggedPool(member);
+        const tasks = [
+          publishDifferingTables(member.memberDirectory, unlogged, clock, stop.signal),
+          leader === member.name
+            ? watchAsPrimary(member, findings, isPromoted, clock, stop.signal)
+            : compareRows(member, source, findings, clock, stop.signal),
+        ];
+        await Promise.all(tasks.map((task) => task.catch(recordFailure)));
       })
-      .catch((cause: Error) => void (failure = cause.message));
+      .catch(recordFailure);
   }
 
   const tablesWhere = (matches: (range: RowRange) => boolean): string[] =>
@@ -343,6 +412,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       const diverged = tablesWhere((range) => !isGeneratedOnly(range));
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
+        ...(await unreviewedTableProblems(member, leader === member.name ? [...differences.keys()] : [])),
         ...(leader === member.name ? [] : uncompared.problems(member.name)),
         ...recorded.problems(),
         ...formerlyGenerated.problems(leader === member.name),

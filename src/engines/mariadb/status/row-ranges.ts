@@ -49,6 +49,9 @@ FROM information_schema.COLUMNS c WHERE ${tableCondition} AND EXTRA NOT LIKE 'VI
   AND IFNULL(GENERATION_EXPRESSION, '') NOT IN ('ROW START', 'ROW END') ORDER BY ORDINAL_POSITION`;
 }
 
+export const openQuery = ({ db, name }: TableName): string =>
+  `SELECT 1 FROM ${quoteMariadbIdentifier(db)}.${quoteMariadbIdentifier(name)} LIMIT 0`;
+
 /** Takes the rows of `columnsQuery`. */
 export function comparedTableOf(table: TableName, rows: readonly MariadbRow[]): ComparedTable {
   const columns = rows.map((row) => ({
@@ -133,3 +136,11 @@ export function checksumQuery(range: RowRange): string {
   const hash = `CAST(CONV(LEFT(MD5(CONCAT_WS(',', '', ${values.join(", ")})), 15), 16, 10) AS UNSIGNED)`;
   return `SELECT SQL_NO_CACHE CAST(IFNULL(SUM(${hash}), 0) AS CHAR) AS sum ${rowsOf(range)}`;
 }
+
+/** A bound selects the same rows after a change from INT to BIGINT, for example. */
+const keyShapeOf = ({ key }: ComparedTable): string =>
+  JSON.stringify(key.map(({ name, type }) => [name, NUMBER.test(type) ? "number" : type]));
+
+/** Returns a range of the table's current definition that has all the rows of `range`. */
+export const alteredRange = (range: RowRange, table: ComparedTable): RowRange =>
+  keyShapeOf(table) === keyShapeOf(range.table) ? { ...range, table } : { table, after: null, upTo: null };

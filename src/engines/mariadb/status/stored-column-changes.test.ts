@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tableKeyOf } from "../backup/findings/watched-tables.ts";
-import { storedColumnChanges } from "./stored-column-changes.ts";
+import { keyWithColumns, storedColumnChanges } from "./stored-column-changes.ts";
 
 const CREATE =
   "CREATE TABLE t (a INT, `S` DECIMAL(30, 12) GENERATED ALWAYS AS (round(a / 7, 9)) STORED, n INT)";
@@ -46,4 +46,17 @@ test("other changes are not reported", () => {
     ["CREATE TABLE t (s INT, persistent INT)", MODIFY],
   ])
     assert.equal(changedAfter(...statements), "", statements.join("; "));
+});
+
+test("a key with columns covers only those, unless a name is not plain or another key covers any", () => {
+  const table = { database: "app", table: "t" };
+  const isChanged = (modified: string, ...lists: (string[] | null)[]) => {
+    const changes = storedColumnChanges(lists.map((columns) => keyWithColumns(tableKeyOf(table), columns)));
+    changes.track({ database: "app", text: `ALTER TABLE t MODIFY ${modified} INT` });
+    return changes.isChanged(table);
+  };
+  assert.equal(isChanged("note", ["Total"]), false);
+  assert.equal(isChanged("TOTAL", ["Total"], ["other"]), true);
+  assert.equal(isChanged("note", ["größe"]), true);
+  assert.equal(isChanged("note", null, ["total"]), true);
 });

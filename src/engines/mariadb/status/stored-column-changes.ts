@@ -50,9 +50,18 @@ function unstoredColumns(upper: readonly string[]): string[] {
   });
 }
 
-/** `keys` has the `tableKeyOf` of each table whose stored columns matter before the first statement. */
+/** Limits a table's key to the given stored columns. Other names may be spelt differently in a statement, whose character set is unknown. */
+export const keyWithColumns = (key: string, columns: readonly string[] | null): string =>
+  columns?.every((name) => /^\w+$/.test(name)) === true ? [key, ...columns].join(":").toLowerCase() : key;
+
+/** `keys` has the `tableKeyOf` or `keyWithColumns` of each table whose stored columns matter before the first statement. */
 export function storedColumnChanges(keys: readonly string[]): StoredColumnChanges {
-  const tables = new Map<string, TrackedTable>(keys.map((key) => [key, { columns: null, isChanged: false }]));
+  const tables = new Map<string, TrackedTable>();
+  for (const [key = "", ...named] of keys.map((each) => each.split(":"))) {
+    const { columns: earlier = [] } = tables.get(key) ?? {};
+    const columns = earlier === null || named.length === 0 ? null : [...earlier, ...named];
+    tables.set(key, { columns, isChanged: false });
+  }
 
   function trackReading(tokens: readonly string[], database: string): void {
     const upper = tokens.map((token) => token.toUpperCase());

@@ -6,10 +6,9 @@ import { fileSize, removeTree, writeFileAtomic } from "../../../platform/runtime
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import type { MariadbPool } from "../connection/pool.ts";
-import { runStatements } from "../../shared/run-statements.ts";
-import { readStoredTexts } from "../replication/stored-texts.ts";
-import { storeTextStatements } from "../schema.ts";
+import { storeUnloggedLines } from "../replication/stored-texts.ts";
 import { type FormerlyGeneratedTables, INHERITED_TABLES, UNKNOWN_TABLES } from "./formerly-generated.ts";
+import type { OriginalTables } from "./original-tables.ts";
 import { readStoredTableList } from "./redefined-tables.ts";
 import { nameOf, type TableName, USER_TABLES_SQL } from "./row-ranges.ts";
 import type { UncomparedTables } from "./uncompared-tables.ts";
@@ -17,6 +16,7 @@ import type { UncomparedTables } from "./uncompared-tables.ts";
 export interface TableListing {
   readonly uncompared: UncomparedTables;
   readonly formerlyGenerated: FormerlyGeneratedTables;
+  readonly originals: OriginalTables;
   /** May take long. */
   readonly list: MariadbRowQuery;
   readonly query: MariadbRowQuery;
@@ -24,6 +24,11 @@ export interface TableListing {
 }
 
 const PRIMARY_POLL_MS = 10_000;
+export const LIST_MAX_MS = 60_000;
+
+/** information_schema omits a table whose lock it does not get in time, so the server waits for longer than the agent. */
+export const withoutTimeLimit = (text: string): string =>
+  `SET STATEMENT max_statement_time = 0, lock_wait_timeout = ${(2 * LIST_MAX_MS) / 1000} FOR ${text}`;
 
 export function nullIfQueryFailed(cause: unknown): null {
   if (cause instanceof OutlastError) return null;
@@ -34,6 +39,7 @@ export function nullIfQueryFailed(cause: unknown): null {
 export async function listTables({
   uncompared,
   formerlyGenerated,
+  originals,
   list,
   query,
   signal,
@@ -52,25 +58,11 @@ export async function listTables({
   await formerlyGenerated.update((text) => list(text).catch(nullIfQueryFailed), {
     atRisk: uncompared.names(),
   });
+  const isReviewed = stored !== null && (await originals.review(stored.tables));
   const tables = rows.map(({ db, name }) => ({ database: String(db), table: String(name) }));
   const isSearched =
     stored !== null && (await formerlyGenerated.searchBinlog({ list: stored, tables, query, signal }));
-  return { compared, isListed: stored !== null, isSearched };
-}
-
-/** Returns whether the row is current. The session must not be logged, so that a primary which is being demoted cannot diverge. */
-async function leaveForClones(
-  unlogged: MariadbPool,
-  names: readonly string[],
-  signal: AbortSignal,
-): Promise<boolean> {
-  const stored = await readStoredTexts(unlogged, signal);
-  if (stored.kind !== "done") return false;
-  const text = names.join("\n");
-  if ((stored.value.get(INHERITED_TABLES) ?? "") === text) return true;
-  // Only the last statement runs, because replicas would lack a table that this session created.
-  const statements = storeTextStatements(INHERITED_TABLES, text).slice(-1);
-  return (await runStatements(unlogged, statements, signal)).kind === "done";
+  return { compared, isListed: stored !== null, isSearched: isSearched && isReviewed };
 }
 
 /** Returns whether the binlog has been searched. A primary does not report `uncompared`, so a failed listing counts as a failed search. */
@@ -108,7 +100,7 @@ export async function watchPrimaryTables(
       ...(isUnsearched ? [UNKNOWN_TABLES] : []),
     ];
     const isLeft = await withTimeout(PRIMARY_POLL_MS, signal, (deadline) =>
-      leaveForClones(unlogged, names, deadline),
+      storeUnloggedLines(unlogged, INHERITED_TABLES, names, deadline),
     );
     if (isLeft && names.length === 0) return;
     // This does not wait for the failover to end, because a clone may start at once.

@@ -148,6 +148,11 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     requests,
     replace: attacher.replace,
     isPromoted,
+    async findUniqueValues(primary, cancel) {
+      const source = spec.members.find(({ name }) => name === primary);
+      if (source === undefined) throw new RangeError(`no member ${primary}`);
+      return (await options.engine.replication?.findUniqueValues?.(spec, source, cancel)) ?? null;
+    },
   });
 
   async function isPromoted(site: string, epoch: number): Promise<boolean> {

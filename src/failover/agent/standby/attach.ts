@@ -10,7 +10,6 @@ import { join } from "node:path";
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type {
   RecoverableReplicationError,
-  Engine,
   MemberSpec,
   ActionProof,
   ReplicationAction,
@@ -19,8 +18,7 @@ import type {
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
-import { isUncheckedVoter, mayLackAcknowledgedWrites } from "../../state-machine/restarted-primary.ts";
-import type { FailoverState } from "../../state-machine/site-state.ts";
+import { mayLackAcknowledgedWrites } from "../../state-machine/restarted-primary.ts";
 import type { RejoinRecord } from "../../state-machine/workflows/history-records.ts";
 import {
   type MemberRequests,
@@ -30,30 +28,19 @@ import {
   type MemberRefusal,
   REPLAY_TIMEOUT_MS,
 } from "../member/requests.ts";
-import type { DataMember } from "../member/data-member.ts";
-import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
+import { isNewlyAdopted } from "../member/metadata.ts";
+import { keptData, type KeptDataOptions } from "./kept-data.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 
-export interface StandbyAttacherOptions {
-  readonly engine: Engine;
-  readonly member: DataMember;
-  readonly metadataFile: AgentMetadataFile;
-  readonly spec: MemberSpec;
+export interface StandbyAttacherOptions extends KeptDataOptions {
   readonly requests: MemberRequests;
   readonly rejoin: Rejoin;
-  readonly state: () => FailoverState;
   /** Another action is waiting for this one to end. */
   readonly isSuperseded: () => boolean;
   /** Divergent writes are saved here before a rewind. */
   readonly divergentDirectory: string;
-  /** Preserves the data that a reseed would replace, and says where. */
-  readonly setAside: () => Promise<string>;
-  /** Otherwise only data that may be the only copy of acknowledged writes is set aside. */
-  readonly alwaysSetsAside: boolean;
-  /** Called before such data is rewound or set aside, because a later attempt finds no trace of it. */
-  readonly noteDivergence: (cause: string) => Promise<void>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called when the member follows again. */
@@ -93,6 +80,7 @@ type Attach = (
 export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAttacher {
   const { engine, member, metadataFile, spec, requests, rejoin, clock, signal } = options;
   const { trackTransfer, cloneProgress } = startTransferTracker(clock);
+  const kept = keptData(options);
   /** Outlives a clone that fails, so that the history names the old data. */
   let setAsideNote: string | null = null;
   let failedClones: ReturnType<StandbyAttacher["failedClones"]> = null;
@@ -116,27 +104,6 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     return reading.value.replication;
   }
 
-  function isUnchecked(): boolean {
-    const { attached, promoted } = metadataFile.current();
-    return isUncheckedVoter(options.state(), Math.max(attached?.epoch ?? 0, promoted?.epoch ?? 0));
-  }
-
-  /**
-   * A rewind alone can lose an unchecked voter's writes: a MariaDB primary that resumes after a rollback uses their GTIDs
-   * again, so they do not look divergent.
-   */
-  async function protectUncheckedWrites(): Promise<void> {
-    if (isUnchecked() && (await member.hasData()))
-      await metadataFile.update(() => ({ mayHaveDivergentData: true }));
-  }
-
-  const noteDivergence = (): Promise<void> =>
-    options.noteDivergence(
-      isUnchecked()
-        ? "this synchronous standby may have had acknowledged writes that the primary lacked after a restart, as when its disk is rolled back"
-        : "this site may have had writes that a forced recovery left behind",
-    );
-
   /** Returns the source, and a function that records how the member has attached to it. */
   function beginAttaching(primary: string, epoch: number) {
     const source = spec.members.find(({ name }) => name === primary);
@@ -157,7 +124,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       rejoin.markResolved();
       const isInconclusive =
         divergent === 0 &&
-        (mayHaveDiscardedWrites || (isUnchecked() && mayLackAcknowledgedWrites(options.state())));
+        (mayHaveDiscardedWrites || (kept.isUnchecked() && mayLackAcknowledgedWrites(options.state())));
       const previousEpoch = previous?.epoch ?? 0;
       options.onFollows({
         epoch,
@@ -282,23 +249,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     }
   }
 
-  /** No report of divergent writes lists such rows, so a clone must not replace them. */
-  const hasOtherRows = async () => (await engine.hasOtherRows?.(spec.memberDirectory)) === true;
-  async function setOtherRowsAside(): Promise<string> {
-    await options.noteDivergence("this replica had other rows than its primary, which a clone replaces");
-    return await options.setAside();
-  }
-
   const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
-    const { mayHaveDivergentData } = metadataFile.current();
-    // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
-    const keepsData = mayHaveDivergentData
-      ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
-      : options.alwaysSetsAside && (await member.hasData());
-    if (keepsData && mayHaveDivergentData) await noteDivergence();
-    if (keepsData) setAsideNote = await options.setAside();
-    else if (await hasOtherRows()) setAsideNote = await setOtherRowsAside();
+    setAsideNote = (await kept.beforeReseed()) ?? setAsideNote;
     const cloned = await clone({ source }, epoch, cancel);
     const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
     setAsideNote = null;
@@ -341,14 +294,12 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     // writes.
     const earlierFailure = rejoin.failedRewind(epoch);
     if (earlierFailure !== null) return await recover(earlierFailure, source, epoch);
-    await protectUncheckedWrites();
+    await kept.protectUncheckedWrites();
     await member.stop(DEMOTE_GRACE_MS);
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
-    const { mayHaveDivergentData: keepsData } = metadataFile.current();
-    if (keepsData) await noteDivergence();
-    const aside = (await hasOtherRows()) ? { setAside: setOtherRowsAside } : {};
+    const protection = await kept.beforeRewind();
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
@@ -359,7 +310,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         trackTransfer("rewind", source.name, (onProgress) =>
           requests.performUnless(
             ["HISTORIES_ALIKE", "WAL_REMOVED"],
-            { kind: "rewind", source, divergentFile, onProgress, keepsData, ...aside },
+            { kind: "rewind", source, divergentFile, onProgress, ...protection },
             CLONE_TIMEOUT_MS,
             cancel,
           ),
@@ -382,7 +333,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       });
     },
     seed: async (source, epoch, method) => {
-      await protectUncheckedWrites();
+      await kept.protectUncheckedWrites();
       // The next primary may need this standby before it can commit, so the clone must not wait for a failed source.
       const isSourceReplaced = () =>
         (options.state().view?.epoch?.value.primary ?? source.name) !== source.name;

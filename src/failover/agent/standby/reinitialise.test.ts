@@ -38,6 +38,7 @@ function standby(
     state,
     withdrawals: withdrawalAttempts(),
     isPromoted: async () => true,
+    findUniqueValues: async () => null,
     requests: { notYet: (what) => assert.fail(what) },
     replace: (_primary, _epoch, cancel) =>
       replace(cancel, () => void (epoch = { ...epoch, epoch: 2, phase: "sealing" })),
@@ -53,6 +54,23 @@ test("without space for both, the old data is removed, and the result says why",
   const site = standby(() => Promise.reject(noSpace));
   assert.match(await site.reinitialise("1-x"), /removed first, because only 1 MB is free/);
   assert.deepEqual([site.done, site.emptiedFor()], [["remove", "start"], "1-x"]);
+});
+
+test("without space for both, data that may have the only original values stays in use", async () => {
+  const unique = {
+    what: "the only original values of app.t",
+    directory: "/member/data",
+    report: assert.fail,
+  };
+  const refusals = [
+    [async () => unique, /only 1 MB is free, and the old data may have the only original values of app\.t/],
+    [() => Promise.reject(new Error("the primary does not answer")), /does not answer/],
+  ] as const;
+  for (const [findUniqueValues, refusal] of refusals) {
+    const site = standby(() => Promise.reject(noSpace), {}, { findUniqueValues });
+    await assert.rejects(site.reinitialise("1-x"), refusal);
+    assert.deepEqual([site.done, site.emptiedFor()], [["start"], null]);
+  }
 });
 
 test("a failover ends the clone, and the old data is then kept even without space", async () => {
@@ -71,6 +89,36 @@ test("data with writes of its own is set aside instead of replaced", async () =>
     await site.reinitialise("1-x");
     assert.deepEqual(site.done, ["set aside", "start"]);
   }
+});
+
+test("values that the primary may lack are reported before they are set aside", async () => {
+  const report = async () => void site.done.push("report");
+  const site = standby(
+    () => assert.fail("cloned over the data"),
+    { hasOtherRows: true },
+    { findUniqueValues: async () => ({ report }) },
+  );
+  await site.reinitialise("1-x");
+  assert.deepEqual(site.done, ["report", "set aside", "start"]);
+});
+
+test("data is not set aside if a failover begins while the primary is asked for unique values", async () => {
+  let epoch = { epoch: 1, phase: "opened", primary: "a" };
+  const opened = { value: { standbys: ["c"], acknowledgements: 1 } };
+  const site = standby(
+    () => assert.fail("cloned"),
+    {},
+    {
+      state: () => ({ site: "b", member: { role: "standby" }, view: { epoch: { value: epoch }, opened } }),
+      async findUniqueValues(_primary: string, cancel: AbortSignal) {
+        epoch = { ...epoch, epoch: 2, phase: "sealing" };
+        await systemClock.sleep(60_000, cancel);
+        return null;
+      },
+    },
+  );
+  await assert.rejects(site.reinitialise("1-x"), /failover is in progress/);
+  assert.deepEqual(site.done, ["start"]);
 });
 
 test("a standby that cannot leave the synchronous set keeps its data, and is stopped only a few times", async () => {
@@ -97,7 +145,7 @@ test("a standby that cannot leave the synchronous set keeps its data, and is sto
 });
 
 test("a standby that keeps a chosen primary waiting is set aside, although the last epoch's set has it", async () => {
-  const siteAt = (phase: string, followedEpoch: number, answers = [true, true]) => {
+  const siteAt = (phase: string, followedEpoch: number, answers = [true, true, true]) => {
     const view = {
       epoch: { value: { epoch: 2, phase, primary: "a" } },
       opened: { value: { standbys: ["b"], acknowledgements: 1 } },
@@ -117,6 +165,7 @@ test("a standby that keeps a chosen primary waiting is set aside, although the l
   for (const [answers, done] of [
     [[false], []],
     [[true, false], ["start"]],
+    [[true, true, false], ["start"]],
   ] as const) {
     const kept = siteAt("named", 1, [...answers]);
     await assert.rejects(kept.reinitialise("1-x"), /does not answer as its promoted primary/);

@@ -3,11 +3,13 @@
 //   leave the synchronous set ─► the data may be unique ──► move it aside ─► the site clones itself (../member/bootstrap.ts)
 //                             └► clone beside it ─► swap
 //                                  ├► no space for both ──► remove it ─────► the site clones itself
+//                                  │                     └► it may have the only original values ─► start on it again
 //                                  └► any other failure ──► start on the old data again
 //
 // Nothing is recorded until the old data is gone, so after a crash the site starts on it and the workflow repeats the step.
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { EngineProcess } from "../../../engines/contracts/engine.ts";
+import type { UniqueValues } from "../../../engines/contracts/replication.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import {
   type DiscardDataOptions,
@@ -25,6 +27,8 @@ export interface ReinitialiserOptions extends DiscardDataOptions {
   readonly engine: DiscardDataOptions["engine"] & Pick<EngineProcess, "dataSeries">;
   readonly requests: Pick<MemberRequests, "notYet">;
   readonly replace: StandbyAttacher["replace"];
+  /** Returns null unless the stopped member may have values that this primary lacks, although its log shows no divergence. */
+  readonly findUniqueValues: (primary: string, cancel: AbortSignal) => Promise<UniqueValues | null>;
   /** Whether the site's database answers as the promoted primary of that epoch. */
   readonly isPromoted: (site: string, epoch: number) => Promise<boolean>;
 }
@@ -89,31 +93,70 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
     if (refusal !== null) return requests.notYet(refusal);
     using _restarted = restartOnExit();
     await requirePromoted();
+    const unique = await findUniqueValues(primary, epoch);
+    await requirePromoted();
+    await unique?.report();
     return await discardWithdrawnData(workflowId, true, options);
+  }
+  /** Cancels `work` as soon as the epoch changes, because a failover may need this site and its old data. */
+  const whileInEpoch = <T>(
+    epoch: number | undefined,
+    work: (cancel: AbortSignal) => Promise<T>,
+  ): Promise<T> =>
+    runUntilObsolete(
+      () => currentEpochRecord()?.epoch !== epoch,
+      { clock, intervalMs: POLL_MS, signal },
+      work,
+    );
+  const findUniqueValues = (primary: string, epoch: number | undefined) =>
+    whileInEpoch(epoch, (cancel) => options.findUniqueValues(primary, cancel));
+  /** Throws `refusal` unless the data may still be discarded once the primary has answered. */
+  async function uniqueValuesOrThrow(refusal: () => never): Promise<UniqueValues | null> {
+    const { primary = null, epoch } = currentEpochRecord() ?? {};
+    if (primary === null || discardRefusal(state()) !== null) refusal();
+    const unique = await findUniqueValues(primary, epoch);
+    if (discardRefusal(state()) !== null || currentEpochRecord()?.epoch !== epoch) refusal();
+    return unique;
   }
   const restartOnExit = (): Disposable => ({
     [Symbol.dispose]: () => void (signal.aborted || member.start()),
   });
 
-  /** Ends as soon as the epoch changes, because a failover may need the old data. */
   async function cloneBeside(): Promise<void> {
     const { primary, epoch } = currentEpochRecord() ?? {};
     if (primary == null || epoch === undefined) return requests.notYet("a failover is in progress");
-    await runUntilObsolete(
-      () => currentEpochRecord()?.epoch !== epoch,
-      { clock, intervalMs: POLL_MS, signal },
-      (cancelSignal) => options.replace(primary, epoch, cancelSignal),
-    );
+    await whileInEpoch(epoch, (cancel) => options.replace(primary, epoch, cancel));
+  }
+
+  /** Moving unique values aside would free no space, so the standby keeps running on them instead. */
+  async function requireRemovable(noSpace: OutlastError): Promise<void> {
+    const unique = await uniqueValuesOrThrow(() => {
+      throw noSpace;
+    });
+    if (unique === null) return;
+    throw new OutlastError({
+      ...noSpace.failure,
+      what: `${noSpace.failure.what}, and the old data may have ${unique.what}`,
+      next: `${noSpace.failure.next}, or stop the agent, move ${unique.directory} to another file system and start the agent again`,
+    });
   }
 
   async function replaceWithdrawn(workflowId: string, isUnique: boolean): Promise<string> {
     const isEmpty = ((await engine.dataSeries?.(spec.memberDirectory)) ?? null) === null;
+    // A former primary's other rows may be the original ones, and its clone would be healthy without them.
+    if (isUnique) {
+      const unique = await uniqueValuesOrThrow(() =>
+        requests.notYet(discardRefusal(state()) ?? "the primary has changed"),
+      );
+      await unique?.report();
+    }
     if (isUnique || isEmpty) return await discardWithdrawnData(workflowId, isUnique, options);
     try {
       await cloneBeside();
     } catch (cause) {
       const lacksSpace = cause instanceof OutlastError && cause.failure.code === "NO_SPACE_FOR_CLONE";
-      if (!lacksSpace || discardRefusal(state()) !== null) throw cause;
+      if (!lacksSpace) throw cause;
+      await requireRemovable(cause);
       return `${await discardWithdrawnData(workflowId, false, options)} first, because ${cause.failure.what}`;
     }
     await metadataFile.update(() => ({ emptiedFor: workflowId, promoted: null }));

@@ -107,7 +107,9 @@ export function reinitialiseStepPerformers({
           return proof(
             `the site is a standby of ${state.view?.epoch?.value.primary} and has no divergent writes`,
           );
-        return proof("the site may have divergent writes, so its whole data directory will be kept");
+        return proof(
+          "the site may have divergent writes, so its whole data directory will be kept, unless it rejoins as an ordinary standby first",
+        );
       },
     },
     empty: {

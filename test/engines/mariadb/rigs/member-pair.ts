@@ -21,8 +21,13 @@ export async function startMemberPair(): Promise<[TestCluster, TestMember, TestM
   const addresses = [21, 22].map((last) => `127.${NET}.8.${last}`);
   const cluster = await startTestCluster(engine, installed, addresses, { hasUserDatabases: true });
   const [primary, replica] = cluster.members as [TestMember, TestMember];
-  expectDone(await primary.perform({ kind: "acknowledge", acknowledgement: NO_STANDBY }));
-  await sql(primary, "CREATE DATABASE app", "CREATE TABLE app.notes (n INT PRIMARY KEY)");
+  try {
+    expectDone(await primary.perform({ kind: "acknowledge", acknowledgement: NO_STANDBY }));
+    await sql(primary, "CREATE DATABASE app", "CREATE TABLE app.notes (n INT PRIMARY KEY)");
+  } catch (cause) {
+    await cluster[Symbol.asyncDispose](); // The next pair needs the same addresses.
+    throw cause;
+  }
   return [cluster, primary, replica];
 }
 

@@ -10,9 +10,13 @@ const REPOSITORY = fileURLToPath(new URL("../../../..", import.meta.url));
 const FILE_TIMEOUT_MS = 900_000;
 const FILES = [
   ...globSync("test/engines/mariadb/{.,backup}/*.test.ts", { cwd: REPOSITORY }).toSorted(),
+  "test/engines/mariadb/backup/slow/statement-status.test.ts",
   "test/engines/mariadb/slow/administration.test.ts",
   "test/engines/mariadb/slow/clone-settings.test.ts",
+  "test/engines/mariadb/slow/generated-comparison.test.ts",
   "test/engines/mariadb/slow/promotion.test.ts",
+  "test/engines/mariadb/slow/unique-values.test.ts",
+  "test/engines/mariadb/slow/unusual-binlog.test.ts",
   "test/engines/mariadb/slow/user-databases.test.ts",
   "test/strategies/transaction-replication/slow/mariadb-drill.test.ts",
   "test/strategies/transaction-replication/slow/mariadb-failover.test.ts",

@@ -19,12 +19,18 @@ export const hasWriteRisk = ({ isRecomputed, usesSetting, dateColumns }: StoredT
 /** MariaDB 10.11 applies the logged values, unless the table has a UNIQUE key USING HASH. */
 const KEEPS_LOGGED_VALUES = /^10\.11\./;
 
-export async function listStoredTables(query: MariadbRowQuery): Promise<StoredTable[]> {
+export interface ListedStoredTable extends StoredTable {
+  /** The names of the stored generated columns. */
+  readonly columns: readonly string[];
+}
+
+export async function listStoredTables(query: MariadbRowQuery): Promise<ListedStoredTable[]> {
   const names = new Map((await listStoredColumns(query)).map((each) => [quoteNamedTable(each), each]));
-  const tables: StoredTable[] = [];
+  const tables: ListedStoredTable[] = [];
   for (const { database, table } of names.values()) {
     const condition = `TABLE_SCHEMA = ${textLiteral(database)} AND TABLE_NAME = ${textLiteral(table)}`;
-    const dependences = [...(await readSettingDependence(query, { database, table })).values()];
+    const stored = await readSettingDependence(query, { database, table });
+    const dependences = [...stored.values()];
     const dateSources = new Set(dependences.flatMap((each) => each.dateSources));
     const columns = await query(`SELECT COLUMN_NAME AS name, @@version AS version,
       EXISTS (SELECT 1 FROM information_schema.STATISTICS WHERE ${condition} AND INDEX_TYPE = 'HASH') AS isHashed
@@ -33,6 +39,7 @@ export async function listStoredTables(query: MariadbRowQuery): Promise<StoredTa
     tables.push({
       database,
       table,
+      columns: [...stored.keys()],
       isRecomputed: !KEEPS_LOGGED_VALUES.test(String(version)) || Number(isHashed) === 1,
       usesSetting: dependences.some((each) => each.usesSetting),
       dateColumns: columns.flatMap(({ name }, index) =>

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { appendFile, rm } from "node:fs/promises";
 import { test } from "node:test";
-import { setMariadbDataAside } from "../../../src/engines/mariadb/data/discard.ts";
-import { userOptionFile } from "../../../src/engines/mariadb/config/user-config.ts";
-import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
-import { NET } from "../../support/loopback.ts";
+import { setMariadbDataAside } from "../../../../src/engines/mariadb/data/discard.ts";
+import { userOptionFile } from "../../../../src/engines/mariadb/config/user-config.ts";
+import { mariadbLayout } from "../../../../src/engines/mariadb/layout.ts";
+import { NET } from "../../../support/loopback.ts";
 import {
   expectDone,
   promoteAndWait,
@@ -13,10 +13,10 @@ import {
   type TestCluster,
   type TestMember,
   waitUntilResponding,
-} from "../cluster.ts";
-import { loadLocalEngine } from "../local-engine.ts";
-import { administer, connectAsRoot } from "./administer.ts";
-import { waitForReplica } from "./rigs/member-pair.ts";
+} from "../../cluster.ts";
+import { loadLocalEngine } from "../../local-engine.ts";
+import { administer, connectAsRoot } from "../administer.ts";
+import { waitForReplica } from "../rigs/member-pair.ts";
 
 const ASYNCHRONOUS = { count: 0, members: [] };
 const NOTES = "SELECT * FROM shop.notes ORDER BY n";

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
-import type { BackupRecord } from "../../../../src/core/backup.ts";
-import { lastAffectedStatement } from "../../../../src/engines/mariadb/backup/findings/altered-tables.ts";
-import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
-import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import type { BackupRecord } from "../../../../../src/core/backup.ts";
+import { lastAffectedStatement } from "../../../../../src/engines/mariadb/backup/findings/altered-tables.ts";
+import { mariadbBackupDriver as driver } from "../../../../../src/engines/mariadb/backup/driver.ts";
+import { chooseBackup } from "../../../../../src/storage/backup/catalogue/catalogue.ts";
 import {
   generatedWriteProblems,
   statementChangeProblems,
-} from "../../../../src/storage/backup/catalogue/problems.ts";
-import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
+} from "../../../../../src/storage/backup/catalogue/problems.ts";
+import type { MysqlServer } from "../../../targets/servers/mysql-server.ts";
 import {
   leaveSpool,
   order,
@@ -19,7 +19,7 @@ import {
   startNextArchiver,
   startServer,
   untilReceived,
-} from "./spool-rig.ts";
+} from "../spool-rig.ts";
 
 const DIVIDING = "(n int PRIMARY KEY, x char(60) AS (n / 7) STORED)";
 const USING_ZONE = "ALTER TABLE shop.orders ADD placed datetime DEFAULT now()";
