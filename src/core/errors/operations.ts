@@ -81,6 +81,13 @@ export const OPERATION_ERRORS = {
     remedy:
       "Keep clients away from the lost sites. Check 'outlast status' and the agent's log, and run the command again if there is no primary.",
   },
+  SHUTDOWN_UNCONFIRMED: {
+    exitCodes: [5],
+    meaning:
+      "A switchover of a volume has finished, but the application is not known to have saved its state. It was killed after 10 s, exited with an error or ran under a start script that did not wait for it, or a site failed during the handover.",
+    remedy:
+      "Check the application's data, and member.log at the old primary. In a start script, run the application with exec.",
+  },
   SWITCHOVER_INCOMPLETE: {
     exitCodes: [1],
     meaning:

@@ -204,6 +204,12 @@ export const VOLUME_ERRORS = {
       "The replica is inconsistent and cannot be promoted. Its resync has not finished, its disk has failed, or its image was deleted or truncated.",
     remedy: "Bring the peer back so that the resync can finish, or restore a backup.",
   },
+  VOLUME_DIVERGENT_SNAPSHOT: {
+    exitCodes: [],
+    meaning:
+      "A former primary of an asynchronous volume has preserved writes that were never replicated. The snapshot holds the space of files that are deleted later.",
+    remedy: "Copy any files that you need from the snapshot, then remove it with `btrfs subvolume delete`.",
+  },
   VOLUME_EMPTY: {
     exitCodes: [3],
     meaning:

@@ -1,5 +1,6 @@
 // Requests a workflow, such as a switchover, from an agent and follows it to its end.
 import { isHandover } from "../state-machine/workflows/steps.ts";
+import { hasUncleanHandover, UNSAVED_STATE } from "../state-machine/workflows/unclean-handover.ts";
 import { agentStatusSchema } from "../../core/api/agent.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
@@ -38,7 +39,7 @@ async function warnOfUnreplicatedData(
 
 /**
  * Prints each step's result as it arrives. Throws OutlastError if another site became the primary or no client gets through (exit 1), the
- * token is unknown (exit 2), no agent responds (exit 3), or the request is refused (exit 4).
+ * token is unknown (exit 2), no agent responds (exit 3), the request is refused (exit 4), or the application may not have saved its state (exit 5).
  */
 export async function requestAndFollowWorkflow(
   { agents, allAgents, hasClaims = false, token, requester, signal, print }: AgentSession,
@@ -57,7 +58,15 @@ export async function requestAndFollowWorkflow(
     if (current.ended === "done") {
       if ((body.to ?? started.from) === undefined && !isHandover(body.kind)) return;
       const primary = await verifyNewPrimary(reportingUrl, { to: body.to, from: started.from }, signal);
-      return await verifyClientPath({ agents, allAgents, hasClaims, signal }, primary);
+      await verifyClientPath({ agents, allAgents, hasClaims, signal }, primary);
+      if (!hasUncleanHandover(current.proofs)) return;
+      throw agentClientError(
+        "SHUTDOWN_UNCONFIRMED",
+        `the new primary serves, but ${UNSAVED_STATE}`,
+        `site ${started.from ?? "of the old primary"}`,
+        "check the application's data; member.log at the old primary says whether it was killed, failed, or ran under a start script without exec",
+        5,
+      );
     }
     if (current.ended !== null && (current.hasPromoted === true || current.hasReleased === true))
       throw agentClientError(

@@ -1,7 +1,16 @@
 // Tests snapshot replication of a volume on real disks and sockets. Needs root and btrfs.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -125,13 +134,18 @@ test("a failover starts from the newest snapshot, and the old primary's diverged
   );
   const preserved = join(paris.layout.replicaDirectory, "moments", "only-here-before-epoch-2");
   assert.equal(readFileSync(join(preserved, "paid"), "utf8"), "twice");
+  await until("the status lists it", 60_000, () => back.status().divergent.includes(preserved));
   assert.ok(
     !paris.logged.some((each) => each.startsWith("receiving a full snapshot")),
     "the difference was enough",
   );
+
+  writeFileSync(rome.file("saved"), "at shutdown");
+  const position = await b.sendFinalSnapshot("paris", AbortSignal.timeout(60_000));
   await b.demote(true);
+  assert.deepEqual([b.status().life.position, back.status().life.position], [position, position]);
   orThrow(await back.promote(3));
-  assert.deepEqual([paris.read("paid"), paris.read("since")], ["yes", "new"]);
+  assert.deepEqual(["paid", "since", "saved"].map(paris.read), ["yes", "new", "at shutdown"]);
 });
 
 test("a replica whose snapshots are gone gets a full transfer, which is reported", { skip }, async (t) => {
@@ -168,6 +182,8 @@ test("a nested subvolume stops replication, and the status names it", { skip }, 
   await runCommandOk([btrfs, "subvolume", "delete", paris.file("db")]);
   await copied(a, b);
   assert.equal(a.status().trouble, null);
+  await runCommandOk([btrfs, "subvolume", "create", paris.file("saved")]);
+  await assert.rejects(a.sendFinalSnapshot("rome", AbortSignal.timeout(60_000)), /nested subvolume \S*saved/);
 });
 
 test("a full disk prevents snapshots and is reported, but its replica can still be demoted and the other promoted", {
@@ -191,6 +207,60 @@ test("a full disk prevents snapshots and is reported, but its replica can still 
   const back = await paris.start();
   writeFileSync(rome.file("since"), "new");
   await copied(b, back);
+});
+
+test("deleting replicated files makes room on a full disk, also if applications fill it again at once", {
+  skip,
+}, async (t) => {
+  const { paris, rome } = await sites(t);
+  const [a, b] = [await paris.start(1_000), await rome.start()];
+  orThrow(await a.promote(1));
+  mkdirSync(paris.file("new"));
+  await runCommandOk(["chattr", "+C", paris.file(".")]); // Snapshot records inherit this.
+  for (const name of ["old-1", "old-2"])
+    writeFileSync(paris.file(name), randomBytes(48 * 2 ** 20), { flush: true });
+  await copied(a, b);
+  await copied(a, b);
+  let written = 0;
+  const write = (size: number) =>
+    writeFile(paris.file(`new/${written}`), Buffer.alloc(size, 7), { flush: true }).then(
+      () => (written += size) > 0,
+      (cause) => {
+        assert.equal(cause.code, "ENOSPC");
+        return false;
+      },
+    );
+  /** Writes until the disk is full, and returns the number of bytes that it has accepted so far. */
+  const fill = async () => {
+    while ((await write(2 ** 20)) || (await write(2 ** 16)) || (await write(4096)));
+    return written;
+  };
+  for (const name of ["old-1", "old-2"]) {
+    await until(
+      "snapshots fail",
+      60_000,
+      async () => (await fill()) > 0 && /ENOSPC/.test(a.status().trouble ?? ""),
+    );
+    const before = written;
+    rmSync(paris.file(name));
+    await until(`the space of ${name} is used`, 60_000, async () => (await fill()) - before > 32 * 2 ** 20);
+  }
+  for (let offset = 0; offset < 40 * 2 ** 20; offset += 2 ** 20) rmSync(paris.file(`new/${offset}`));
+  await copied(a, b);
+  assert.equal(b.status().trouble, null);
+});
+
+test("a nearly full primary keeps the base of a secondary that has just gone away", { skip }, async (t) => {
+  const { paris, rome } = await sites(t);
+  const [a, b] = [await paris.start(), await rome.start()];
+  orThrow(await a.promote(1));
+  await writeFile(paris.file("large"), Buffer.alloc(150 * 2 ** 20, 7), { flush: true });
+  await copied(a, b);
+  await rome.end();
+  const { position } = a.status().life;
+  await until("more snapshots are taken", 60_000, () => a.status().life.position > position + 3);
+  await copied(a, await rome.start());
+  assert.equal(rome.logged.filter((line) => line.startsWith("receiving a full")).length, 1);
 });
 
 test("of three sites, one that was disconnected catches up from the current primary", {

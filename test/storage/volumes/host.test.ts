@@ -1,6 +1,6 @@
 // The volume host when the volume is full, its file system is read-only, or its disk hangs. Needs root and btrfs.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
@@ -8,14 +8,19 @@ import { done, orThrow } from "../../../src/core/outcome.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
-import { btrfsDiskObstacle } from "../../../src/storage/volumes/asynchronous/disk.ts";
+import { btrfsDiskObstacle, btrfsTopOf } from "../../../src/storage/volumes/asynchronous/disk.ts";
 import { serveAsyncReplica } from "../../../src/storage/volumes/asynchronous/replica.ts";
-import { callVolumeHost, queryVolumeHostStatus } from "../../../src/storage/volumes/member/host-api.ts";
+import {
+  callVolumeHost,
+  HANDOVER_SEND_MS,
+  queryVolumeHostStatus,
+} from "../../../src/storage/volumes/member/host-api.ts";
 import { startVolumeHost, type VolumeHost } from "../../../src/storage/volumes/member/host.ts";
 import { volumeMemberLayout } from "../../../src/storage/volumes/member/layout.ts";
 import { loadVolumeMode } from "../../../src/storage/volumes/member/modes.ts";
 import { secondaryObservation } from "../../../src/storage/volumes/member/replication-view.ts";
 import { volumeMountObstacle } from "../../../src/storage/volumes/mount.ts";
+import { isSnapshotName } from "../../../src/storage/volumes/shipping/location.ts";
 import { readSyncMetadata } from "../../../src/storage/volumes/synchronous/metadata.ts";
 import { until } from "../../support/until.ts";
 import { freePort } from "./free-port.ts";
@@ -103,8 +108,15 @@ for (const isAsynchronous of [false, true]) {
 
   test(`${volume} that is full is a blocking problem until files are deleted`, { skip }, async () => {
     await using undo = new AsyncDisposableStack();
-    const { mountPoint, promote, write, problems } = await site(undo, isAsynchronous);
+    const { mountPoint, replicaDirectory, promote, write, problems } = await site(undo, isAsynchronous);
+    const snapshots = () => readdirSync(btrfsTopOf(replicaDirectory)).filter(isSnapshotName);
+    const initial = isAsynchronous ? snapshots() : null;
     await promote(1);
+    // A snapshot during the write would hold part of the file until the interval ends.
+    if (initial !== null)
+      await until("the first snapshot is taken", WITHIN_MS, () =>
+        snapshots().some((name) => !initial.includes(name)),
+      );
     assert.notEqual((await write("filler")).code, 0);
     await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking DISK_FULL");
     await runCommandOk(["sh", "-c", 'rm "$0/filler" && sync -f "$0"', mountPoint]);
@@ -144,6 +156,26 @@ for (const isAsynchronous of [false, true]) {
   });
 }
 
+test("deleting a file that a snapshot holds makes room on a full asynchronous volume, before the interval ends", {
+  skip,
+}, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { mountPoint, replicaDirectory, promote, write, problems, restart } = await site(undo, true);
+  const top = btrfsTopOf(replicaDirectory);
+  await promote(1);
+  assert.equal((await write("old", "count=64")).code, 0);
+  await restart(async () => undefined);
+  await promote(2);
+  await until("a snapshot holds the file", WITHIN_MS, () =>
+    readdirSync(top).some((name) => name !== "live" && existsSync(join(top, name, "old"))),
+  );
+  for (const name of ["filler", "more"]) assert.notEqual((await write(name, "bs=4K")).code, 0);
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking DISK_FULL");
+  await runCommandOk(["sh", "-c", 'rm "$0/old" && sync -f "$0"', mountPoint]);
+  await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
+  assert.equal((await write("accepted", "count=16")).code, 0);
+});
+
 test("errors in a synchronous volume's file system are a blocking problem until the documented repair", {
   skip,
 }, async () => {
@@ -182,6 +214,20 @@ test("an asynchronous secondary that has become read-only is mounted again", { s
   await runCommandOk(["mount", "-o", "remount,ro", join(replicaDirectory, "moments")]);
   await restartAfterExit();
   await promote(1);
+});
+
+test("a failover does not wait for a handover whose target is unreachable", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { replicaDirectory, mountPoint, promote, write } = await site(undo, true);
+  const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(HANDOVER_SEND_MS / 2)];
+  await promote(1);
+  assert.equal((await write("unsent", "count=1")).code, 0);
+  const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
+  await until("the volume is unmounted", WITHIN_MS, () => !existsSync(join(mountPoint, "unsent")));
+  await callVolumeHost(directory, "follow", { sealed: true }, signal);
+  assert.ok(((await handover).position ?? 0) > 0);
+  await promote(2);
+  assert.ok(existsSync(join(mountPoint, "unsent")));
 });
 
 test("an asynchronous replica whose image was deleted is a blocking problem", { skip }, async () => {

@@ -14,15 +14,19 @@ const SLOW_SHUTDOWN_MS = 3_000;
 /**
  * Runs after the fence has closed. A drained engine is shut down cleanly, which sends its whole log to every connected
  * standby, so no site needs a rewind, including this one. The engine restarts as a standby without a source.
+ *
+ * `member.handOver` can outlast the lease, so the caller extends that (lease-extension.ts). If it fails, the position from
+ * before the shutdown is released, and the rest of the log diverges.
  */
 export async function prepareHandover(
   member: DataMember,
-  target: string,
+  { successor: target, epoch }: { readonly successor: string; readonly epoch: number },
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | null> {
   const { finalPosition } = await waitForCatchUp(member, target, clock, signal);
-  if (member.drain !== null) {
+  const positionAfterShutdown = (await member.handOver?.perform(target, epoch, signal)) ?? null;
+  if (member.drain !== null || member.handOver !== undefined) {
     const timeoutSignal = AbortSignal.timeout(EXIT_TIMEOUT_MS);
     void completeShutdown(member, clock, signal);
     // The exit is enough. Waiting for the stop action's result would cost another process start.
@@ -31,7 +35,7 @@ export async function prepareHandover(
       waitForExit(member, clock, timeoutSignal),
     ]);
   }
-  return finalPosition;
+  return positionAfterShutdown ?? finalPosition;
 }
 
 /** The handover does not wait for a slow shutdown, but this site cannot rejoin until the shutdown has finished. */

@@ -139,7 +139,7 @@ export function leaseFromRefusal(currentEntries: readonly StoreEntry[] | null) {
 }
 
 /** A refusal without the current keys is inconclusive. Only the store's actual state may end a primary's term. */
-function renewalResponseOf(swapOutcome: SwapOutcome): RenewalResponse {
+export function renewalResponseOf(swapOutcome: SwapOutcome): RenewalResponse {
   if (swapOutcome.kind !== "refused") return swapOutcome;
   return swapOutcome.currentEntries === null
     ? { kind: "unknown" }

@@ -2,6 +2,7 @@
 import type { FailoverAction, FailoverState } from "../../state-machine/site-state.ts";
 import { prepareHandover } from "../lease/handover.ts";
 import { type HolderActions, leaseFromRefusal } from "../lease/holder-actions.ts";
+import { withLeaseExtended } from "../lease/lease-extension.ts";
 import type { MemberActions } from "../member/actions.ts";
 import { stateSwap } from "../store/state-records.ts";
 import type { AgentContext } from "./site-resources.ts";
@@ -25,7 +26,8 @@ export function actionDispatcher(
     member: memberReport,
   }: FailoverState): (() => Promise<number | null>) | undefined {
     if (holder.kind !== "releasing" || memberReport.promotedEpoch !== holder.epoch) return undefined;
-    return () => prepareHandover(member, holder.successor, clock, signal);
+    const prepare = () => prepareHandover(member, holder, clock, signal);
+    return member.handOver === undefined ? prepare : () => withLeaseExtended(options, prepare);
   }
 
   async function swap(proposedSwap: Extract<FailoverAction, { do: "swap" }>["swap"]): Promise<void> {

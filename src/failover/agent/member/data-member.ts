@@ -13,6 +13,25 @@ import { readText } from "../../../platform/runtime/files/files.ts";
 import { memberProcess, type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
 import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
 
+interface TrackedHandover {
+  /** Returns the position that the next primary must have, or null. */
+  perform(target: string, epoch: number, signal: AbortSignal): Promise<number | null>;
+  /** Whether this agent has handed that epoch over cleanly. */
+  wasClean(epoch: number): boolean;
+}
+
+function trackedHandover(handOver: NonNullable<ReplicatedMember["handOver"]>): TrackedHandover {
+  let cleanEpoch: number | null = null;
+  return {
+    async perform(target, epoch, signal) {
+      const { position, isClean } = await handOver(target, signal);
+      if (isClean) cleanEpoch = epoch;
+      return position;
+    },
+    wasClean: (epoch) => epoch === cleanEpoch,
+  };
+}
+
 export interface DataMember extends AsyncDisposable {
   hasData(): Promise<boolean>;
   /** Returns unknown while the engine is not running. */
@@ -20,6 +39,8 @@ export interface DataMember extends AsyncDisposable {
   perform(action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>>;
   /** Null if this engine cannot be drained. */
   readonly drain: EngineDrain | null;
+  /** Absent if a switchover need not wait for the engine's shutdown. */
+  readonly handOver?: TrackedHandover | undefined;
   /** Identifies the current engine process, or returns null if none is running. */
   process(): string | null;
   pid(): number | null;
@@ -161,6 +182,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       return { ...outcome, failure: { ...outcome.failure, what } };
     },
     drain: replicatedMember.drain ?? null,
+    handOver: replicatedMember.handOver && trackedHandover(replicatedMember.handOver),
     ...(replicatedMember.raiseLimits === undefined ? {} : { raiseLimits: replicatedMember.raiseLimits }),
     ...(replicatedMember.removeLeftovers === undefined
       ? {}

@@ -97,6 +97,7 @@ async function drive({
         return stored;
       },
     },
+    member: {},
     assessLoss: (): Promise<typeof LOSS> => assessLoss(shared.clock.sleep),
     isResponding: async (site: string) => running.includes(site),
     respondingSites: async () => running,

@@ -97,6 +97,7 @@ export async function driveWorkflows(
       record,
       stepSite,
       epoch > epochOfWorkflowId(record.id) ? epoch : null,
+      context.member.handOver !== undefined,
     );
     const decision =
       anySiteDecision === "any-site" && site === record.request.from

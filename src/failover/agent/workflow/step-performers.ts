@@ -9,6 +9,7 @@ import type { WorkflowStep, WorkflowStepKind } from "../../state-machine/workflo
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { WantedStandbys } from "./switchover-obstacles.ts";
 import type { Unfence } from "./unfence.ts";
+import { UNCLEAN_HANDOVER } from "../../state-machine/workflows/unclean-handover.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { PrimaryDrain } from "../member/drain.ts";
@@ -188,8 +189,8 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     release: {
       checkCompletion: (step, workflow) => releaseProof(step, workflow, decisions.state()) ?? notDone,
       perform: async (step, workflow) => {
-        // This is the last point at which the switchover can be cancelled. Once the fence closes the lease is not
-        // renewed, so waiting for the target then would let another site take over.
+        // This is the last point at which the switchover can be cancelled. Once the fence closes, the lease is
+        // renewed only during a volume's handover, so waiting for the target then would let another site take over.
         const isHolding = () => decisions.state().holder.kind === "holding";
         const refusal = isHolding() ? await context.catchUpRefusal(step.to) : null;
         if (refusal !== null && isHolding()) return { refused: refusal };
@@ -319,9 +320,14 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     workflow: WorkflowRecord,
     state: FailoverState,
   ): StepProof | null {
-    if (newerEpoch(workflow, state) !== null) return proof("another epoch has begun");
+    const hasNewerEpoch = newerEpoch(workflow, state) !== null;
+    // An epoch waits for the previous lease only if that timed out instead of being handed over.
+    const hasTimedOut = hasNewerEpoch && epochRecordOf(state)?.after != null;
+    const isClean = !hasTimedOut && member.handOver?.wasClean(epochOfWorkflowId(workflow.id));
+    const warning = member.handOver === undefined || isClean === true ? "" : UNCLEAN_HANDOVER;
+    if (hasNewerEpoch) return proof(`another epoch has begun${warning}`);
     return state.view?.lease?.value.releasedTo === to
-      ? proof(`the lease was handed over to ${to}, and the old primary is fenced`)
+      ? proof(`the lease was handed over to ${to}, and the old primary is fenced${warning}`)
       : null;
   }
 

@@ -26,6 +26,7 @@ import {
   workflowSteps,
   type WorkflowKind,
 } from "./steps.ts";
+import { hasUncleanHandover, UNSAVED_STATE } from "./unclean-handover.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
 export interface FailoverHistoryEntry extends LossFinding {
@@ -317,7 +318,9 @@ function workflowEntry(
           : null,
     ...(openedEpoch === null
       ? { reallyLost: null }
-      : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins)),
+      : hasUncleanHandover(proofs)
+        ? unknownLoss(UNSAVED_STATE)
+        : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins)),
     steps: proofs.map(({ what, by }, index) => ({ step: steps[index]?.kind ?? "", what, by })),
   };
 }

@@ -62,3 +62,10 @@ test("the old primary continues a failover once it no longer serves, and refuses
   });
   assert.equal(decide("switchover", false, false), "wait");
 });
+
+test("a release that a failed primary left unfinished has a warning if the application's shutdown matters", () => {
+  const { record } = of("switchover").find(({ step }) => step.kind === "release") ?? assert.fail();
+  const warns = (needsShutdown: boolean) =>
+    JSON.stringify(decideOrphanedStep(record, "paris", 5, needsShutdown)).includes("warning");
+  assert.deepEqual([warns(true), warns(false)], [true, false]);
+});

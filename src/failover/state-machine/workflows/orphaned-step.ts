@@ -1,6 +1,7 @@
 // Decides how another agent finishes a step if the responsible site's agent is silent. It relies only on the store, so
 // that no workflow blocks later ones indefinitely.
 import { type WorkflowRecord, currentWorkflowStep } from "./advance.ts";
+import { UNCLEAN_HANDOVER } from "./unclean-handover.ts";
 
 export type OrphanedStepDecision =
   /** Nothing remains to be done at the site, or the site does it by itself when it returns. */
@@ -9,11 +10,12 @@ export type OrphanedStepDecision =
   /** The step is not specific to a site, so any agent may perform it. */
   | "any-site";
 
-/** `newerEpoch` is the epoch that has begun since the request, or null if none has. */
+/** `newerEpoch` is the epoch that has begun since the request, or null if none has. `needsShutdown` means that the next primary needs what the application saves at shutdown. */
 export function decideOrphanedStep(
   record: WorkflowRecord,
   site: string,
   newerEpoch: number | null,
+  needsShutdown = false,
 ): OrphanedStepDecision {
   const step = currentWorkflowStep(record);
   const noAnswerMessage = `the agent of ${site} does not answer`;
@@ -22,10 +24,12 @@ export function decideOrphanedStep(
     case "checkpoint":
     case "drain":
     case "release":
-    case "shut-down":
-      if (newerEpoch !== null)
-        return { done: `epoch ${newerEpoch} has begun: nothing is left to do on ${site}` };
-      return { refused: `${noAnswerMessage}, and no other site has been promoted: run 'outlast failover'` };
+    case "shut-down": {
+      if (newerEpoch === null)
+        return { refused: `${noAnswerMessage}, and no other site has been promoted: run 'outlast failover'` };
+      const warning = needsShutdown && step.kind === "release" ? UNCLEAN_HANDOVER : "";
+      return { done: `epoch ${newerEpoch} has begun: nothing is left to do on ${site}${warning}` };
+    }
     case "swap-epoch":
       if (record.request.kind === "failover") return "any-site";
       return newerEpoch === null ? { refused: `${noAnswerMessage}, and no new epoch has begun` } : "any-site";

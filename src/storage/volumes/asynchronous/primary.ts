@@ -31,11 +31,15 @@ export interface AsyncPrimary extends AsyncDisposable {
   snapshotNow(): void;
   /** Takes snapshots in quick succession for a while, because another site is about to take over. */
   speedUp(): void;
+  /** Stops taking snapshots, and has the one that `takeFinal` returns sent as the last. */
+  finish(takeFinal: () => Promise<VolumeSnapshot | null>): Promise<VolumeSnapshot | null>;
   /** Why the last snapshot failed; null if it succeeded. */
   lastError(): string | null;
 }
 
 const FAST_PERIOD_MS = 6_000;
+/** A full disk gets snapshots this often, because the space of deleted files is freed only when the last one is replaced. */
+const SPACE_POLL_MS = 5_000;
 /** The time within which the agent of a new primary publishes its positions (src/failover/agent/lease/log-publisher.ts). */
 const PUBLISHED_WITHIN_MS = 2_000;
 
@@ -83,7 +87,7 @@ export function startAsyncPrimary({
 
   const deleteUnneeded = async () => {
     const receivers = senders.map((each) => ({
-      isConnected: each.isConnected(),
+      isConnected: each.isConnected() || each.isRetrying(),
       lastReceived: each.lastReceived()?.name ?? null,
       inTransfer: each.inTransfer(),
     }));
@@ -102,22 +106,39 @@ export function startAsyncPrimary({
     await snapshotStore.delete(toDelete);
   };
 
+  const publish = (snapshot: VolumeSnapshot) => {
+    snapshots = [...snapshots, snapshot];
+    nextSnapshot.resolve();
+    nextSnapshot = Promise.withResolvers();
+  };
+
   const takeSnapshot = async () => {
     // Advance the position first, so that writes from now on are attributed to the following snapshot.
     history = { ...history, position: history.position + 1 };
     try {
-      snapshots = [...snapshots, await snapshotStore.take(history, clock.wall())];
+      publish(await snapshotStore.take(history, clock.wall(), newest()?.name ?? null, stop.signal));
       if (lastError !== null) log("snapshots have resumed");
       lastError = null;
-      nextSnapshot.resolve();
-      nextSnapshot = Promise.withResolvers();
       await deleteUnneeded();
       await onSnapshotTaken();
     } catch (cause) {
+      if (stop.signal.aborted) return;
       const message = errorMessage(cause);
       if (lastError !== message) log(`cannot take a snapshot: ${message}`);
       lastError = message;
     }
+  };
+
+  /** The last snapshot's base is otherwise kept until the next one has been taken, which a full disk prevents. */
+  const hasRoom = async (): Promise<boolean> => {
+    try {
+      if (await snapshotStore.ensureRoom()) return true;
+      await deleteUnneeded();
+      await snapshotStore.freeDeleted();
+    } catch (cause) {
+      lastError ??= errorMessage(cause);
+    }
+    return false;
   };
 
   const snapshotLoop = async () => {
@@ -126,14 +147,23 @@ export function startAsyncPrimary({
         clock.nowMs() + (needsFollowUp ? Math.min(intervalMs, PUBLISHED_WITHIN_MS) : intervalMs);
       needsFollowUp = false;
       await takeSnapshot();
+      // An attempt on a full disk may take longer than the interval.
+      if (!stop.signal.aborted && !(await hasRoom()) && lastError !== null)
+        nextSnapshotMs = clock.nowMs() + Math.min(intervalMs, SPACE_POLL_MS);
       while (!stop.signal.aborted && clock.nowMs() < nextSnapshotMs) {
         if (clock.nowMs() < fastUntilMs && allHaveNewest()) break;
         wakeUp = new AbortController();
-        await clock.sleep(nextSnapshotMs - clock.nowMs(), wakeUp.signal);
+        await clock.sleep(Math.min(nextSnapshotMs - clock.nowMs(), SPACE_POLL_MS), wakeUp.signal);
+        if (!wakeUp.signal.aborted && !(await hasRoom())) break;
       }
     }
   };
   const running = snapshotLoop();
+  const stopSnapshots = async () => {
+    stop.abort();
+    wake();
+    await running;
+  };
 
   return {
     history: () => ({ ...history, position: history.position + 1 }),
@@ -143,11 +173,15 @@ export function startAsyncPrimary({
       fastUntilMs = clock.nowMs() + FAST_PERIOD_MS;
       wake();
     },
+    async finish(takeFinal) {
+      await stopSnapshots();
+      const finalSnapshot = await takeFinal();
+      if (finalSnapshot !== null) publish(finalSnapshot);
+      return finalSnapshot;
+    },
     lastError: () => lastError,
     async [Symbol.asyncDispose]() {
-      stop.abort();
-      wake();
-      await running;
+      await stopSnapshots();
       for (const each of senders) await each[Symbol.asyncDispose]();
     },
   };

@@ -3,13 +3,15 @@
 //
 //   secondary ── lead ─► primary                             `live` is cloned from the newest complete snapshot
 //   primary ── follow, a newer epoch, restart ─► secondary   `live` becomes a snapshot that only this replica has
+//   primary ── handover ─► secondary                         `live` becomes a snapshot that is sent to the other sites
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { startSocketServer } from "../../../platform/protocols/tcp/listen.ts";
 import { pskClientOptions, pskServerOptions } from "../../../platform/protocols/tcp/tls-psk.ts";
+import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
-import { newId } from "../../../platform/runtime/random.ts";
+import { withEpoch } from "../synchronous/begin-epoch.ts";
 import { diskWatchdog } from "../synchronous/disk-watchdog.ts";
 import type { HandshakeRejection } from "../synchronous/handshake.ts";
 import type { ReplicaHistory } from "../synchronous/metadata.ts";
@@ -20,7 +22,7 @@ import { isAncestorSnapshot, type VolumeSnapshot, classifySnapshots } from "./an
 import { lockAsyncReplica, type AsyncReplicaMetadata, writeAsyncMetadata } from "./metadata.ts";
 import { snapshotsOnDisk } from "./snapshots.ts";
 import { startAsyncSecondary } from "./secondary.ts";
-import { startSnapshotSender } from "./sender.ts";
+import { type SnapshotSender, startSnapshotSender } from "./sender.ts";
 import { startAsyncPrimary, type AsyncPrimary } from "./primary.ts";
 import type { AsyncHello } from "./messages.ts";
 
@@ -50,6 +52,8 @@ export interface AsyncReplicaStatus extends SyncReplicaStatus {
   readonly trouble: string | null;
   /** The paths of snapshots that were set aside because their record is unreadable. */
   readonly unreadable: readonly string[];
+  /** The paths of preserved snapshots with writes that no other site has. */
+  readonly divergent: readonly string[];
 }
 
 export interface AsyncReplica extends AsyncDisposable {
@@ -59,6 +63,11 @@ export interface AsyncReplica extends AsyncDisposable {
    * Demotes the replica. Nothing may be writing to the disk any more. If `shouldSeal`, no primary can modify this replica.
    */
   demote(shouldSeal: boolean): Promise<void>;
+  /**
+   * Unmounts the disk and sends its final state to the other sites. Nothing may be writing to it any more. Returns the final
+   * position once `target` has it or `signal` aborts, or null if this replica is not the primary. Call `demote` next.
+   */
+  sendFinalSnapshot(target: string, signal: AbortSignal): Promise<number | null>;
   /** Takes a snapshot immediately. Called when clients are admitted. */
   snapshotNow(): void;
   /** Takes snapshots in quick succession, because another site is about to take over. */
@@ -67,8 +76,9 @@ export interface AsyncReplica extends AsyncDisposable {
 }
 
 const EMPTY_HISTORY: ReplicaHistory = { volume: "", epochs: [], position: 0 };
-/** The number of epochs remembered, which limits how many a replica can have missed. */
-const EPOCHS_MAX = 200;
+const RECEIPT_POLL_MS = 10;
+/** How much longer a handover waits for sites other than its target, which may need a full resync without the final snapshot. */
+const OTHER_SITES_WAIT_MS = 1_000;
 
 /** Checks whether this replica may be promoted in `epoch`. */
 function checkAsyncPromotion(
@@ -110,6 +120,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
   let primaryState: { readonly epoch: number; readonly primary: AsyncPrimary } | null = null;
 
   let unreadable: readonly string[] = [];
+  let divergent: readonly string[] = [];
 
   const updateMetadata = async (change: Partial<AsyncReplicaMetadata>) => {
     const next = { ...metadata, ...change };
@@ -122,6 +133,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     const snapshots = await snapshotStore.list();
     const previouslyUnreadable = unreadable;
     unreadable = await snapshotStore.unreadable();
+    divergent = await snapshotStore.divergent();
     for (const path of unreadable.filter((each) => !previouslyUnreadable.includes(each)))
       log(`a snapshot whose record is missing or corrupt is not used, and is preserved in ${path}`);
     current = snapshots.find((each) => each.name === metadata.current) ?? null;
@@ -129,22 +141,21 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     return snapshots;
   };
 
-  const stopPrimary = async () => {
-    const formerState = primaryState;
-    primaryState = null;
-    await formerState?.primary[Symbol.asyncDispose]();
+  const sealLive = async () => {
     await disk.unmountLive(mountPoint);
     await snapshotStore.sealLive(metadata.ledEpoch, clock.wall(), (closed) =>
       updateMetadata({ current: closed }),
     );
     if ((current?.name ?? null) !== metadata.current) await listSnapshots();
+    return current;
   };
 
-  const historyWithEpoch = (previous: ReplicaHistory, epoch: number): ReplicaHistory => ({
-    volume: previous.volume || newId(),
-    epochs: [...previous.epochs, { epoch, begins: previous.position }].slice(-EPOCHS_MAX),
-    position: previous.position,
-  });
+  const stopPrimary = async () => {
+    const formerState = primaryState;
+    primaryState = null;
+    await formerState?.primary[Symbol.asyncDispose]();
+    await sealLive();
+  };
 
   const promote = async (epoch: number): Promise<Outcome> => {
     if (primaryState?.epoch === epoch) return done(undefined);
@@ -154,7 +165,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     if (outcome.kind !== "done" || current === null) return outcome;
     await updateMetadata({ epoch, ledEpoch: epoch });
     const base = current;
-    const history = historyWithEpoch(base.history, epoch);
+    const history = withEpoch(base.history, epoch);
     const ancestors = snapshots.filter((each) => isAncestorSnapshot(each, base) && each.name !== base.name);
     await snapshotStore.createLive(base.name, history);
     await disk.mountLive(mountPoint);
@@ -166,6 +177,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
       intervalMs: task.everyMs,
       async onSnapshotTaken() {
         unreadable = await snapshotStore.unreadable(); // the operator may have deleted some
+        divergent = await snapshotStore.divergent();
       },
       clock,
       log,
@@ -244,7 +256,18 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
       log(
         `writes that were never replicated from this site are preserved in ${await snapshotStore.preserveDivergent(divergentToPreserve, metadata.epoch)}`,
       );
+    divergent = await snapshotStore.divergent();
     await snapshotStore.delete(toDelete);
+  };
+
+  /** The current snapshot's ancestor holds deleted files. It is kept otherwise, because it may be the only one that another site has too. */
+  const makeRoom = async (base: string | null) => {
+    const others = (await listSnapshots()).filter(
+      (each) => each.name !== base && each.name !== current?.name,
+    );
+    const ancestors = others.filter((each) => current !== null && isAncestorSnapshot(each, current));
+    await snapshotStore.delete(ancestors.map((each) => each.name));
+    await snapshotStore.freeDeleted();
   };
 
   await stopPrimary(); // clean up after a killed process
@@ -253,6 +276,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
   const secondary = startAsyncSecondary({
     disk,
     listComplete: async () => (await serialize(listSnapshots)).map((each) => each.name),
+    makeRoom: (base) => serialize(() => makeRoom(base)),
     checkPrimary: (hello) => serialize(() => checkPrimary(hello)),
     onSnapshotReceived: (arrived) => serialize(() => onSnapshotReceived(arrived)),
     isSealed: isClosedToPrimaries,
@@ -299,6 +323,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
       lostImage: disk.imageLoss()?.message ?? null,
       trouble: primary === null ? secondary.lastError() : primary.lastError(),
       unreadable,
+      divergent,
       disk: { failure: null, state: watchdog.isStalled() ? "stalled" : "working" },
     };
   }
@@ -311,6 +336,24 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     if (shouldSeal) await secondary.disconnect();
   };
 
+  const sendFinalSnapshot = async (target: string, signal: AbortSignal): Promise<number | null> => {
+    const takeFinal = () => snapshotStore.requireCompleteLive().then(sealLive);
+    const sealed = await serialize(async () => (await primaryState?.primary.finish(takeFinal)) ?? null);
+    if (sealed === null) return null;
+    const senders = primaryState?.primary.senders ?? [];
+    const hasReceived = (sender: SnapshotSender) => sender.lastReceived()?.name === sealed.name;
+    const targetHasReceived = () => senders.some((each) => each.site === target && hasReceived(each));
+    const polling = { clock, intervalMs: RECEIPT_POLL_MS, signal };
+    await waitUntil(() => targetHasReceived() || primaryState === null, polling);
+    if (targetHasReceived())
+      await waitUntil(() => senders.every((each) => hasReceived(each) || !each.isConnected()), {
+        ...polling,
+        timeoutMs: OTHER_SITES_WAIT_MS,
+      });
+    else log(`${target} has not received the final snapshot ${sealed.name}, which is kept at this site`);
+    return sealed.history.position;
+  };
+
   const resources = cleanup.move();
   return {
     async promote(epoch) {
@@ -318,6 +361,7 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
       return await serialize(() => promote(epoch));
     },
     demote: (shouldSeal) => watchdog.watch(demote(shouldSeal)),
+    sendFinalSnapshot,
     snapshotNow: () => primaryState?.primary.snapshotNow(),
     speedUp: () => primaryState?.primary.speedUp(),
     status,

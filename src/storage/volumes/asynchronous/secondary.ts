@@ -22,11 +22,14 @@ import {
   parseSnapshotReceipt,
   encodeAsyncWelcome,
 } from "./messages.ts";
+import { isFull } from "./reserve.ts";
 
 export interface AsyncSecondaryTask {
   readonly disk: BtrfsDisk;
   /** Lists the complete snapshots on this replica's disk, and deletes partial ones. */
   readonly listComplete: () => Promise<readonly string[]>;
+  /** Frees space for a transfer from the snapshot `base`, after the last one has failed for lack of it. */
+  readonly makeRoom: (base: string | null) => Promise<void>;
   /** Returns the reason for rejecting this primary, or null to follow it from now on. */
   readonly checkPrimary: (hello: AsyncHello) => Promise<HandshakeRejection | null>;
   /** Makes the named snapshot this replica's current one. */
@@ -79,10 +82,11 @@ export function startAsyncSecondary(task: AsyncSecondaryTask): AsyncSecondary {
     await abortTransfer();
   };
 
-  const beginTransfer = async (name: string): Promise<void> => {
+  const beginTransfer = async (name: string, base: string | null): Promise<void> => {
     if (!isSnapshotName(name)) throw new RangeError(`invalid snapshot name "${name}"`);
     await abortTransfer();
     await task.listComplete(); // delete any partial snapshot, which may have the same name
+    if (lastError !== null && isFull(lastError)) await task.makeRoom(base);
     await using cleanup = new AsyncDisposableStack();
     const partial = cleanup.use(await markSnapshotPartial(location, name, NEVER_ABORTED));
     const child = await startProcess([disk.btrfs, "receive", "--quiet", disk.topMount], {
@@ -145,7 +149,7 @@ export function startAsyncSecondary(task: AsyncSecondaryTask): AsyncSecondary {
       case "moment": {
         const { name, since: base } = parseSnapshotHeader(content);
         if (base === null) log(`receiving a full snapshot: ${name}`);
-        await beginTransfer(name);
+        await beginTransfer(name, base);
         return connection.send("ready", number);
       }
       case "piece":

@@ -37,6 +37,8 @@ export interface SnapshotSender extends AsyncDisposable {
   /** The newest snapshot that the other site has received completely; null if not known yet. */
   lastReceived(): VolumeSnapshot | null;
   isConnected(): boolean;
+  /** Whether replication was interrupted only lately, so that the site may well continue from its last snapshot. */
+  isRetrying(): boolean;
   /** The snapshots that the current transfer uses, which must not be deleted. */
   inTransfer(): readonly string[];
 }
@@ -44,6 +46,7 @@ export interface SnapshotSender extends AsyncDisposable {
 /** The reconnection delay. It doubles after each failed transfer, up to 6.4 s. */
 const RECONNECT_MS = 200;
 const DOUBLINGS_MAX = 5;
+const RETRYING_MS = 60_000;
 /** The maximum number of unacknowledged chunks. It allows 80 MB/s at a round-trip time of 100 ms. */
 const UNACKNOWLEDGED_CHUNKS_MAX = 128;
 
@@ -55,6 +58,8 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
   let inTransfer: readonly string[] = [];
   let lastLoggedError = "";
   let failedTransfers = 0;
+  /** The first interruption since the last transfer. */
+  let interruptedAtMs: number | null = null;
 
   const send = async (
     requests: PeerRequests,
@@ -109,6 +114,7 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
       lastReceived = next;
       lastLoggedError = "";
       failedTransfers = 0;
+      interruptedAtMs = null;
       inTransfer = [];
       last = next;
       task.onReceived(isFirst);
@@ -130,6 +136,7 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
         const reason = await requests.connection.ended;
         await replicating;
         stop.signal.removeEventListener("abort", disconnect);
+        if (isConnected) interruptedAtMs ??= clock.nowMs();
         isConnected = false;
         if (inTransfer.length > 0) failedTransfers += 1;
         inTransfer = [];
@@ -148,6 +155,7 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
     site,
     lastReceived: () => lastReceived,
     isConnected: () => isConnected,
+    isRetrying: () => interruptedAtMs !== null && clock.nowMs() - interruptedAtMs < RETRYING_MS,
     inTransfer: () => inTransfer,
     async [Symbol.asyncDispose]() {
       stop.abort();

@@ -1,17 +1,19 @@
 // Manages the snapshots on a replica's disk, and the writable subvolume `live` on the primary. Each snapshot contains
 // its own metadata, so the two are replicated atomically.
-import { rename, writeFile } from "node:fs/promises";
+import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
-import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { listDirectory, fileSize, removeTree } from "../../../platform/runtime/files/files.ts";
+import { listDirectory, fileSize } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
+import { FULL_BYTES } from "../full-volume.ts";
 import type { ReplicaHistory } from "../synchronous/metadata.ts";
 import { type BtrfsDisk, CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "./disk.ts";
 import { type VolumeSnapshot, nextSnapshotName } from "./ancestry.ts";
 import { refuseNestedSubvolumes } from "../shipping/nested-data.ts";
 import { deleteSnapshots, discardPartialSnapshots, syncSnapshots } from "../shipping/partial-snapshots.ts";
+import { freeDeletedSpace, isDiskNearlyFull, isFull, reservedSpaceOn } from "./reserve.ts";
+import { spareRecordsOn } from "./spare-records.ts";
 import { readSnapshotRecord, writeSnapshotRecord } from "./snapshot-record.ts";
 
 const DIVERGED_PREFIX = "only-here-before-epoch-";
@@ -28,8 +30,17 @@ export interface VolumeSnapshots {
   accept(name: string): Promise<VolumeSnapshot>;
   /** The paths of the snapshots that were set aside. Only an operator deletes them. */
   unreadable(): Promise<readonly string[]>;
-  /** Takes an atomic snapshot of `live`. */
-  take(history: ReplicaHistory, wallTime: string): Promise<VolumeSnapshot>;
+  /** The paths of the snapshots that `preserveDivergent` has kept. */
+  divergent(): Promise<readonly string[]>;
+  /** Throws NESTED_SUBVOLUME if a snapshot of `live` would be incomplete. */
+  requireCompleteLive(): Promise<void>;
+  /** Takes an atomic snapshot of `live`, which will replace the one named `previous`. `signal` only ends the search for space on a full disk. */
+  take(
+    history: ReplicaHistory,
+    wallTime: string,
+    previous: string | null,
+    signal: AbortSignal,
+  ): Promise<VolumeSnapshot>;
   /**
    * Turns the unmounted `live`, if there is one, into a snapshot without using more disk space. `persistName` must persist
    * the snapshot's name. It is called first, so that no crash leaves the latest writes under an unknown name.
@@ -38,8 +49,12 @@ export interface VolumeSnapshots {
   /** Creates `live` from the named snapshot, or empty if `name` is null. */
   createLive(name: string | null, history: ReplicaHistory): Promise<void>;
   delete(names: readonly string[]): Promise<void>;
+  /** Wakes the kernel thread that frees the space of deleted snapshots, which otherwise runs every 30 s. */
+  freeDeleted(): Promise<void>;
   /** Whether the disk is nearly full. */
   isDiskNearlyFull(): Promise<boolean>;
+  /** Creates the spare records that `take` needs on a full disk. Returns false if the disk is full. */
+  ensureRoom(): Promise<boolean>;
   /**
    * Renames a divergent snapshot to preserve it for the operator, and returns its path. Only the newest `PRESERVED_MAX` are
    * kept.
@@ -53,12 +68,14 @@ const NEVER_ABORTED = new AbortController().signal;
 export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
   const { topMount, btrfs } = disk;
   const reserve = reservedSpaceOn(disk);
+  const spares = spareRecordsOn(disk);
   const pathOf = (name: string) => join(topMount, name);
   let lastName: string | null = null;
   const subvolume = (...argv: readonly string[]) => runCommandOk([btrfs, "subvolume", ...argv]);
   const location = { host: null, path: topMount };
   const writeLiveRecord = (history: ReplicaHistory) => writeSnapshotRecord(pathOf(LIVE_SUBVOLUME), history);
   const deleteNamed = (names: readonly string[]) => deleteSnapshots(location, btrfs, names, NEVER_ABORTED);
+  const requireCompleteLive = () => refuseNestedSubvolumes(pathOf(LIVE_SUBVOLUME), btrfs, NEVER_ABORTED);
   const nextName = (wallTime: string) => {
     lastName = nextSnapshotName(lastName, wallTime);
     return lastName;
@@ -104,9 +121,14 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
       );
     },
     unreadable: async () => (await namesWith(UNREADABLE_PREFIX)).map(pathOf),
-    async take(history, wallTime) {
-      await refuseNestedSubvolumes(pathOf(LIVE_SUBVOLUME), btrfs, NEVER_ABORTED);
-      await writeLiveRecord(history);
+    divergent: async () => (await namesWith(DIVERGED_PREFIX)).map(pathOf),
+    requireCompleteLive,
+    async take(history, wallTime, previous, signal) {
+      await requireCompleteLive();
+      await writeLiveRecord(history).catch(async (cause: unknown) => {
+        if (!isFull(cause) || previous === null || !(await spares.write(history, previous, signal)))
+          throw cause;
+      });
       const name = nextName(wallTime);
       await subvolume("snapshot", "-r", pathOf(LIVE_SUBVOLUME), pathOf(name));
       return { name, history };
@@ -139,6 +161,11 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
     },
     delete: deleteNamed,
     isDiskNearlyFull: () => isDiskNearlyFull(topMount),
+    async ensureRoom() {
+      await spares.refill();
+      return (await diskSpace(topMount)).freeBytes >= FULL_BYTES;
+    },
+    freeDeleted: () => freeDeletedSpace(disk),
     async preserveDivergent(name, epoch) {
       const path = await unusedPath(`${DIVERGED_PREFIX}${epoch}`);
       await rename(pathOf(name), path);
@@ -150,56 +177,6 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
       const expired = preserved.toSorted((a, b) => a.position - b.position).slice(0, -PRESERVED_MAX);
       await deleteNamed(expired.map(({ name }) => name));
       return path;
-    },
-  };
-}
-
-// Reserves disk space for a replica's own metadata, so that it can still stop cleanly and become a secondary after
-// applications have filled the disk.
-
-const RESERVE_BYTES = 8 * 2 ** 20;
-
-/** Below this fraction of free space, snapshots that only spare a site a full resync are deleted. */
-const LOW_SPACE_RATIO = 0.15;
-
-export async function isDiskNearlyFull(directory: string, addedBytes = 0): Promise<boolean> {
-  const { freeBytes, totalBytes } = await diskSpace(directory);
-  return freeBytes - addedBytes < totalBytes * LOW_SPACE_RATIO;
-}
-
-interface ReservedSpace {
-  /** Creates the reserve. Returns false if the disk is too full. */
-  create(): Promise<boolean>;
-  /** Runs `action`. If the disk is full, releases the reserve and retries once. */
-  withFallback<Result>(action: () => Promise<Result>): Promise<Result>;
-}
-
-const isFull = (cause: unknown): boolean =>
-  (cause as NodeJS.ErrnoException).code === "ENOSPC" || /No space left/.test(errorMessage(cause));
-
-function reservedSpaceOn({ topMount, btrfs }: Pick<BtrfsDisk, "topMount" | "btrfs">): ReservedSpace {
-  const reserveFile = join(topMount, "room");
-  return {
-    async create() {
-      if ((await fileSize(reserveFile)) === RESERVE_BYTES) return true;
-      try {
-        await writeFile(reserveFile, Buffer.alloc(RESERVE_BYTES), { flush: true });
-        return true;
-      } catch (cause) {
-        if (!isFull(cause)) throw cause;
-        await removeTree(reserveFile);
-        return false;
-      }
-    },
-    async withFallback(action) {
-      try {
-        return await action();
-      } catch (cause) {
-        if (!isFull(cause)) throw cause;
-        await removeTree(reserveFile);
-        await runCommandOk([btrfs, "filesystem", "sync", topMount]); // the freed space is usable only after a sync
-        return await action();
-      }
     },
   };
 }

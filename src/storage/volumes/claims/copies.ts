@@ -13,7 +13,7 @@ import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "../asynchronous/disk.ts";
-import { isDiskNearlyFull } from "../asynchronous/snapshots.ts";
+import { isDiskNearlyFull } from "../asynchronous/reserve.ts";
 
 /** No claim's name has an underscore. */
 export const SNAPSHOT_PREFIX = "_snapshot_";

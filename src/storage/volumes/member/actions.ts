@@ -10,10 +10,12 @@ import type {
   ReplicatedMemberSpec,
   ReplicationAction,
 } from "../../../engines/contracts/engine.ts";
+import { FAILED_HANDOVER, type HandoverResult } from "../../../engines/contracts/replication.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { RpcError } from "../../../platform/protocols/rpc/socket-rpc.ts";
-import { callVolumeHost } from "./host-api.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { callVolumeHost, HANDOVER_SEND_MS, HANDOVER_STOP_MS } from "./host-api.ts";
 import type { VolumeMode } from "./mode.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { volumeIdentityOf } from "./peers.ts";
@@ -31,6 +33,8 @@ export interface VolumeEngineOptions {
 }
 
 const POLL_MS = 50;
+/** The volume host has its own limits. This one applies if its disk hangs. */
+const HANDOVER_MAX_MS = HANDOVER_STOP_MS + HANDOVER_SEND_MS + 5_000;
 
 const refuse = (code: ErrorCode, what: string, { name }: Pick<MemberSpec, "name">, next: string) =>
   definiteFailure(code, what, `site ${name}`, next);
@@ -208,6 +212,8 @@ export function attachVolumeMember(
       case "mark":
         return await proof("the peer has all writes", signal);
       case "checkpoint":
+        // A switchover follows, and this engine has no drain that would speed up replication.
+        if (engine.drain === undefined) await callVolumeHost(directory, "hurry", {}, signal);
         return await checkpoint(action, signal);
       case "keep":
         return await engine.perform(action, signal);
@@ -234,8 +240,25 @@ export function attachVolumeMember(
     end: (signal) => unknownIfDiskGone(member.name, end(signal)),
   });
 
+  async function handOver(target: string, signal: AbortSignal): Promise<HandoverResult> {
+    try {
+      const result = await withTimeout(HANDOVER_MAX_MS, signal, (bounded) =>
+        callVolumeHost(directory, "handOver", { target }, bounded),
+      );
+      // A drained engine has saved everything, however it exits.
+      return engine.drain === undefined ? result : { ...result, isClean: result.position !== null };
+    } catch (cause) {
+      // A volume host of an earlier release does not have this method.
+      if (!(cause instanceof RpcError)) throw cause;
+      progress(`the volume's final state was not sent to ${target}: ${cause.message}`);
+      return FAILED_HANDOVER;
+    }
+  }
+
   return {
     observe,
+    // After a drain, a synchronous peer has all that matters. Other applications may save their state only when they stop.
+    ...(volume.everyMs === undefined && engine.drain !== undefined ? {} : { handOver }),
     async perform(action, signal) {
       try {
         return await unknownIfDiskGone(member.name, perform(action, signal));

@@ -80,6 +80,7 @@ export const asynchronousVolumeMode: VolumeMode = {
         return done(undefined);
       },
       demote: (sealed) => replica.demote(sealed),
+      sendFinalState: (target, signal) => replica.sendFinalSnapshot(target, signal),
       sync: async () => {
         await runCommandOk(["sync", "--file-system", mountPoint]);
       },

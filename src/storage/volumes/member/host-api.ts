@@ -11,12 +11,16 @@ import {
 import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
 import type { AsyncReplicaStatus } from "../asynchronous/replica.ts";
 import type { SyncReplicaStatus } from "../synchronous/replica.ts";
+import type { HandoverResult } from "../../../engines/contracts/replication.ts";
 import { volumeMemberLayout } from "./layout.ts";
 
 /** The optional fields are present only with asynchronous replication. */
 export type VolumeReplicaStatus = SyncReplicaStatus &
   Partial<
-    Pick<AsyncReplicaStatus, "source" | "copies" | "disconnected" | "trouble" | "unreadable" | "lostImage">
+    Pick<
+      AsyncReplicaStatus,
+      "source" | "copies" | "disconnected" | "trouble" | "unreadable" | "divergent" | "lostImage"
+    >
   >;
 
 /** `host` is present only if an agent manages the replica. */
@@ -53,6 +57,11 @@ export interface VolumePromotion {
   readonly isLossAccepted?: boolean;
 }
 
+/** In a handover, the engine is killed this long after its stop signal. */
+export const HANDOVER_STOP_MS = 10_000;
+/** The time for unmounting the volume and sending its final state to the target of a handover. */
+export const HANDOVER_SEND_MS = 20_000;
+
 export interface VolumeHostMethods {
   /** The same call as for a manually managed volume, used by `outlast volume status`. */
   standing: { input: Record<string, never>; output: ServedReplicaStatus };
@@ -69,6 +78,11 @@ export interface VolumeHostMethods {
   sync: { input: Record<string, never>; output: null };
   /** Speeds up replication, because another site is about to take over. */
   hurry: { input: Record<string, never>; output: null };
+  /**
+   * Shuts the engine down, sends the volume's final state to the other sites, and demotes the replica.
+   * `follow` and `end` cut it short.
+   */
+  handOver: { input: { target: string }; output: HandoverResult };
   /** Shuts the engine down cleanly, then exits this process. */
   end: { input: Record<string, never>; output: null };
 }

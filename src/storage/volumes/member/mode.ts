@@ -46,6 +46,8 @@ export interface HostedReplica extends AsyncDisposable {
   requireAcknowledgement(acknowledgement: SyncStandbyConfig): Promise<Outcome>;
   /** If `sealed`, no other site can modify this replica. */
   demote(sealed: boolean): Promise<void>;
+  /** Call it once the volume is unmounted. Returns the position that the next primary must have, or null if that is unknown. */
+  sendFinalState(target: string, signal: AbortSignal): Promise<number | null>;
   /** Flushes all writes to the local disk. */
   sync(): Promise<void>;
   /** Speeds up replication, because another site is about to take over. */

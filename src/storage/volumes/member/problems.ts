@@ -8,12 +8,11 @@ import {
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { formatMegabytes } from "../../../core/text/units.ts";
 import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
+import { FULL_BYTES } from "../full-volume.ts";
 import { diskProblemOf } from "../synchronous/disk-failure.ts";
 import type { VolumeHostStatus, VolumeReplicaStatus } from "./host-api.ts";
 
 const MIB = 2 ** 20;
-/** A file system rejects writes before its free space is 0, because it needs some for its own metadata. */
-const FULL_BYTES = 8 * MIB;
 const LOW_FRACTION = 0.1;
 const LOW_BYTES_MAX = 50 * 1024 * MIB;
 
@@ -44,6 +43,14 @@ const unreadableSnapshotProblem = (path: string): SiteProblem =>
     `check the disk and copy any files that you need, then run: btrfs subvolume delete ${shellQuote(path)}`,
   );
 
+/** A warning, because a failover that stays within the RPO leaves such a snapshot too. */
+const divergentSnapshotsProblem = (paths: readonly string[]): SiteProblem =>
+  warningProblem(
+    "VOLUME_DIVERGENT_SNAPSHOT",
+    `${paths.join(", ")} may have writes that were never replicated from this site, and keeps deleted files taking up space`,
+    `copy any files that you need, then run: btrfs subvolume delete ${paths.map((path) => shellQuote(path)).join(" ")}`,
+  );
+
 const lostImageProblem = (cause: string): SiteProblem =>
   impairmentProblem(
     "DISK_ERROR",
@@ -61,11 +68,11 @@ const corruptionProblem = (errors: number): SiteProblem =>
 
 /** After a disk failure, only the last primary is still consistent, and it is promoted only as a last resort. */
 export function volumeProblems({
-  replica: { disk, unreadable = [], lostImage = null },
+  replica: { disk, unreadable = [], divergent = [], lostImage = null },
   space,
   fileSystemErrors = 0,
 }: Pick<VolumeHostStatus, "space" | "fileSystemErrors"> & {
-  readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "lostImage">;
+  readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "divergent" | "lostImage">;
 }): SiteProblem[] {
   const problem = disk === undefined ? null : diskProblemOf(disk);
   return [
@@ -74,5 +81,6 @@ export function volumeProblems({
     ...(fileSystemErrors === 0 ? [] : [corruptionProblem(fileSystemErrors)]),
     ...(space === undefined ? [] : spaceProblems(space)),
     ...unreadable.map(unreadableSnapshotProblem),
+    ...(divergent.length === 0 ? [] : [divergentSnapshotsProblem(divergent)]),
   ];
 }

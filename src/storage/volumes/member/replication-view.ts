@@ -26,6 +26,7 @@ export interface ObservedReplica
     | "trouble"
     | "disk"
     | "unreadable"
+    | "divergent"
     | "lostImage"
     | "flushCounters"
     | "revertedEpoch"

@@ -68,6 +68,11 @@ export const synchronousVolumeMode: VolumeMode = {
       },
       requireAcknowledgement: ({ count }) => replica.setDegradedPolicy(count === 0 ? "always" : "never"),
       demote: (sealed) => replica.demote(sealed),
+      async sendFinalState() {
+        // Unmounting has flushed everything to a connected peer.
+        const { role, link, life: history } = replica.status();
+        return role === "leads" && link === "whole" ? history.position : null;
+      },
       sync: () => replica.sync(),
       speedUp: () => undefined, // the peer is never behind
       status: () => replica.status(),

@@ -33,6 +33,7 @@ const CASES: readonly (readonly [string, number, Partial<ServedReplicaStatus>, V
   ["VOLUME_EMPTY", 0, { role: "follows", content: "empty", link: "away", epoch: 0 }],
   ["VOLUME_EMPTY", 1, { role: "follows", content: "empty", link: "away" }],
   ["VOLUME_BETWEEN", 1, { role: "follows", content: "between", link: "comparing" }],
+  ["VOLUME_DIVERGENT_SNAPSHOT", 0, { divergent: ["/srv/only-here-before-epoch-2"] }],
   ["VOLUME_UNREADABLE", 0, { unreadable: ["/srv/unreadable-1"] }],
   ["DISK_ERROR", 1, { disk: { failure: null, state: "stalled" } }],
   ["DISK_ERROR", 1, {}, { kind: "read-only", at: "/mnt/shop" }],

@@ -52,7 +52,7 @@ function checkSyncPromotion(metadata: SyncReplicaMetadata, epoch: number, isNew:
 const EPOCHS_MAX = 200;
 
 /** Idempotent for the same epoch. */
-function withEpoch({ volume, epochs, position }: ReplicaHistory, epoch: number): ReplicaHistory {
+export function withEpoch({ volume, epochs, position }: ReplicaHistory, epoch: number): ReplicaHistory {
   const allEpochs = epochs.at(-1)?.epoch === epoch ? epochs : [...epochs, { epoch, begins: position }];
   return { volume: volume || newId(), epochs: allEpochs.slice(-EPOCHS_MAX), position };
 }

@@ -24,7 +24,7 @@ test("the primary's site fails: the other site resumes from the volume, nothing 
     ({ event, atMs }) => event === "replicas-changed" && atMs < faultAtMs,
   );
   assert.ok(
-    lastReport?.event === "replicas-changed" && lastReport.degraded !== true,
+    lastReport?.event === "replicas-changed" && lastReport.isUnprotected !== true,
     "not synchronous at the fault",
   );
   t.diagnostic(`${status.acknowledgedWrites} writes acknowledged`);

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { startProcess } from "../../../platform/runtime/process.ts";
+import { beginShutdown } from "./engine-shutdown.ts";
+
+/** Runs a script until it prints something. `output` is the rest, once no process has the pipe any more. */
+async function shutDown(...argv: string[]) {
+  const child = await startProcess(["sh", "-c", ...argv], { stdio: ["pipe", "pipe", "ignore"] });
+  const { stdout } = child.process;
+  assert.ok(stdout !== null);
+  await once(stdout, "data");
+  const output = text(stdout);
+  return { ...beginShutdown(child, "SIGTERM", clock), output, exited: child.exited };
+}
+const server = (onSignal: string) =>
+  `trap '${onSignal}' TERM; echo ready; for i in $(seq 200); do sleep 0.05; done`;
+
+test("a server gets the signal although its start script does not pass it on, but its success is unknown", async () => {
+  const { ended, output } = await shutDown('sh -c "$0"; exit $?', server("echo saved; exit"));
+  assert.deepEqual([await ended, await output], [false, "saved\n"]);
+});
+
+test("a server that ignores the signal is killed, although its start script has exited", async () => {
+  const { ended, kill, output, exited } = await shutDown('sh -c "$0"; exit $?', server(""));
+  await exited;
+  assert.equal(await Promise.race([ended, setImmediate()]), undefined);
+  kill();
+  await Promise.all([ended, output]);
+});
+
+test("only an exit code for success or for the signal is clean", async () => {
+  const results = [];
+  for (const onSignal of ["exit 0", "exit 143", "exit 1", "kill -KILL $$"])
+    results.push(await (await shutDown(server(onSignal))).ended);
+  assert.deepEqual(results, [true, true, false, false]);
+});
