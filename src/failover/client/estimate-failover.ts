@@ -43,7 +43,7 @@ export const lastOpenedEpoch = (responses: readonly SiteResponse[]): number =>
     ...responses.map(({ status }) => (status.kind === "known" ? lastOpenedEpochAt(status.value) : 0)),
   );
 
-/** A site that does not respond may be promotable. */
+/** A site that does not respond may be promotable. One that is fenced, or whose database is down or being cloned, is not. */
 function areOthersUnpromotable(
   plan: Pick<Plan, "sites">,
   responses: readonly SiteResponse[],
@@ -57,7 +57,9 @@ function areOthersUnpromotable(
       .every(
         (recovery) =>
           (recovery?.markedUnpromotable ?? recovery?.unpromotable) === true ||
-          recovery?.applyDelayMs !== undefined,
+          recovery?.applyDelayMs !== undefined ||
+          recovery?.distrust != null ||
+          recovery?.role === "down",
       )
   );
 }

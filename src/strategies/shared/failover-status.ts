@@ -153,6 +153,13 @@ function hasCurrentData(
   if (siteRecovery?.unpromotable === true) return "no";
   if (siteRecovery?.logIncomplete === true || siteRecovery?.logShortened === true) return "no";
   if (isCold) return "yes"; // only the repository knows if a backup exists
+  // The primary's report may be a second older, and still list the standby as streaming.
+  if (
+    siteRecovery?.role === "down" &&
+    agentStatusOf(responses, site)?.member.state === "stopped" &&
+    currentEpoch?.record.phase === "opened"
+  )
+    return "no";
   if (primaryRecovery?.role !== "primary") {
     // No primary can confirm the stream, so rely on the site's own report of its log.
     if (

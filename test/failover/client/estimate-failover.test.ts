@@ -75,5 +75,7 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
   assert.match(preview(withoutParis(broken).with(1, siteResponse("frankfurt"))), /^reason: /);
   assert.match(preview(withoutParis({ applyDelayMs: 60_000 })), /^refused: paris is serving/);
   assert.match(preview(withoutParis({ markedUnpromotable: true })), /^refused: paris is serving/);
+  assert.match(preview(withoutParis({ role: "down" })), /^refused: paris is serving/);
+  assert.match(preview(withoutParis({ distrust: "fenced by an operator" })), /^refused: paris is serving/);
   assert.match(preview(withoutParis(NO_QUORUM)), /^refused: .* add --lost paris /);
 });
