@@ -59,6 +59,30 @@ files:
           rewind: { username: postgres }
         parameters: { unix_socket_directories: "<<tmp>>" }
       watchdog: { mode: "off" }
+  # A psql script that fails on a standby unless it receives, within a second, the WAL that its primary has flushed now.
+  # It writes nothing, and an idle standby passes at once. The standby runs it, so that a failure names the right site.
+  - path: receives-wal.sql
+    content: |
+      \set ON_ERROR_STOP on
+      \set VERBOSITY terse
+      SELECT pg_is_in_recovery() AS is_standby, (SELECT sender_host FROM pg_stat_wal_receiver) AS primary_host \gset
+      \if :is_standby
+        \if :{?primary_host}
+          \connect - - :primary_host
+          SELECT pg_current_wal_flush_lsn() AS primary_lsn \gset
+          \connect - - <<site.address>>
+          SET outlast.primary_lsn = :'primary_lsn';
+          DO $$ BEGIN
+            FOR attempt IN 1..50 LOOP
+              IF pg_last_wal_receive_lsn() >= current_setting('outlast.primary_lsn')::pg_lsn THEN RETURN; END IF;
+              PERFORM pg_sleep(0.02);
+            END LOOP;
+            RAISE 'the standby has not received the primary''s latest WAL within 1 s';
+          END $$;
+        \else
+          DO $$ BEGIN RAISE 'the standby has no WAL receiver that is connected to a primary'; END $$;
+        \endif
+      \endif
 # Patroni comes first, so that kill-member and freeze-member hit it. It waits for etcd by itself.
 processes:
   - name: patroni
@@ -97,6 +121,14 @@ ready:
       - '[ "$0" = off ] || python3 -c "$1" | grep -E "(sync|quorum)_standby"'
       - <<settings.synchronousMode>>
       - import http.client as h; c = h.HTTPConnection("<<site.address>>:8008"); c.request("GET", "/cluster"); print(c.getresponse().read())
+  # Patroni and pg_stat_wal_receiver still report "streaming" for a WAL receiver that is stalled.
+  - command:
+      - sh
+      - -c
+      - exec "$0"/usr/lib/postgresql/*/bin/psql -Xq -f receives-wal.sql "$1"
+      - <<debian>>
+      - host=<<site.address>> port=5432 user=postgres dbname=postgres sslmode=disable connect_timeout=2
+    timeout: 4s
 leader:
   http: http://<<site.address>>:8008/primary
 client:

@@ -51,6 +51,10 @@ const DRILLS = [
     ["Condition", "Result"],
     [
       ["A member is not ready, or two sites claim to lead, `startTimeout` after the heal", "Failed"],
+      [
+        "A member is not ready when the fault is due, and still not after it has been postponed by 30 s",
+        "Inconclusive",
+      ],
       ["More than 10% of a counted client's requests failed in the second before the fault", "Inconclusive"],
       ["An emulated link is more than 10% off the plan", "Inconclusive"],
       [
@@ -59,6 +63,7 @@ const DRILLS = [
       ],
     ],
   ),
+  "A drill knows a member's state only from its `ready` probes, both before the fault and after the heal. It therefore reports when all members were ready again, and does not claim that redundancy was restored. To make the two the same, let a replica's probes show that it has current data, because a status such as `streaming` can persist during a stall. The `patroni` recipe requires a standby to receive its primary's current WAL position within 1 s. The probes of `kafka`, `rabbitmq`, `consul`, `valkey-sentinel` and the MongoDB recipes do not check replication lag.",
   `The disk faults (\`power-loss\`, \`power-loss-all\`, \`lose-site-with-disks\` and \`disk-full\`) cover only \`<<data>>\`, so keep all data there.
 The check for open files ignores standard output and error, \`<<tmp>>\`, \`/dev/shm\`, deleted files, and a JVM's temporary files and performance data.
 It cannot see a file that the product opens only briefly, such as a periodic snapshot.`,

@@ -109,8 +109,8 @@ export type EventBody =
       readonly epoch: number;
       readonly keepingUp: readonly string[];
       readonly behind: readonly string[];
-      /** The plan is synchronous, but the store records no synchronous standby, so a failover could lose writes. */
-      readonly degraded?: true;
+      /** The plan is synchronous, but the store does not show that the standbys it requires have every commit. */
+      readonly isUnprotected?: true;
     }
   | { readonly event: "member-replaced"; readonly member: string; readonly because: string }
   | { readonly event: "frontend-started"; readonly pid: number }

@@ -207,13 +207,15 @@ export interface RedundancyView {
     { readonly able: boolean; readonly atNs: bigint; readonly because?: string }
   >;
   readonly leader: string | null;
+  /** The epoch or term of `leader`. */
+  readonly term: number;
   /** The lagging standbys, as last reported by the primary's agent. Null until the first report. */
   readonly standbyReport: {
     readonly primary: string;
     readonly epoch: number;
     readonly laggingSites: readonly string[];
-    /** Commits are not yet known to be synchronous, as the plan requires. */
-    readonly degraded?: boolean;
+    /** The synchronous standbys that the plan requires are not known to have every commit. */
+    readonly isUnprotected?: boolean;
     readonly atNs: bigint;
   } | null;
 }

@@ -61,7 +61,7 @@ for (const { file, text, plan } of examples) {
     assert.ok(drillRules.replicaSites(leader).every((site) => site !== leader && sites.includes(site)));
     assert.ok(
       drillRules
-        .redundancyGaps({ leader, commitStatus: new Map(), standbyReport: null })
+        .redundancyGaps({ leader, term: 1, commitStatus: new Map(), standbyReport: null })
         .includes(`${leader} cannot commit`),
     );
   });

@@ -3,6 +3,7 @@ import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { blockingProblem, type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
 import type { SiteResponse } from "./site-response.ts";
+import { storeMemberProblem } from "./store-contact.ts";
 
 const silentAgent = (reason: string): SiteProblem =>
   warningProblem(
@@ -45,15 +46,7 @@ function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[]
   if (recovery === undefined) return [];
   const problems: SiteProblem[] = [];
   if (recovery.store.inContact !== true)
-    problems.push(
-      warningProblem(
-        "STORE_MEMBER_DOWN",
-        recovery.store.inContact === false
-          ? "this site's member of the consensus store (etcd) has no quorum, or is behind it"
-          : "this site's member of the consensus store (etcd) does not answer",
-        `check that etcd runs there and is not stopped, and that ports ${PORTS.storeClient} and ${PORTS.storePeer} are open between the sites`,
-      ),
-    );
+    problems.push(storeMemberProblem(recovery.store.inContact === false));
   if (recovery.distrust?.includes("consensus store") === true)
     problems.push(
       warningProblem(

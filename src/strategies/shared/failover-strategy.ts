@@ -58,10 +58,11 @@ export function primaryGaps({ leader, commitStatus }: RedundancyView): string[] 
   return canCommit === true ? [] : [`${leader} cannot commit${reason === undefined ? "" : `: ${reason}`}`];
 }
 
-function standbyGaps({ leader, standbyReport }: RedundancyView): string[] {
+function standbyGaps({ leader, term, standbyReport }: RedundancyView): string[] {
   if (leader === null) return [];
-  if (standbyReport?.primary !== leader) return [`no standby is known to be caught up with ${leader}`];
-  if (standbyReport.laggingSites.length === 0 && standbyReport.degraded === true)
-    return [`${leader} has no synchronous standby yet`];
+  if (standbyReport?.primary !== leader || standbyReport.epoch < term)
+    return [`no standby is known to be caught up with ${leader}`];
+  if (standbyReport.laggingSites.length === 0 && standbyReport.isUnprotected === true)
+    return [`commits at ${leader} are not yet protected by the planned synchronous standbys`];
   return standbyReport.laggingSites.map((site) => `${site} is lagging behind ${leader}`);
 }

@@ -24,7 +24,7 @@ import {
 import { type KnownBalances, knownBalances } from "./known-balances.ts";
 import { durationHistogram, type LatencyPercentiles, type ProfileTally, profileTally } from "./tally.ts";
 
-const PROGRESS_MS = 500;
+export const PROGRESS_MS = 500;
 /** Yield after this many requests, so that an overloaded process still handles responses and writes the history. */
 const CONCURRENCY_MAX = 500;
 /** After this many consecutive failures, the next success is logged as an event. */

@@ -33,6 +33,8 @@ export interface DrillStory {
   readonly healAtMs: number | null;
   readonly targetSite: string | null;
   readonly leader: string | null;
+  /** The last epoch that was opened. A rebuilt store announces it again, although its primary may be down. */
+  readonly epoch: number | null;
   /** Region → the sites that its gateway routes to. */
   readonly routes: ReadonlyMap<string, string>;
   /** The keys of the milestones and problems that have been printed. */
@@ -49,6 +51,7 @@ export const NO_STORY: DrillStory = {
   healAtMs: null,
   targetSite: null,
   leader: null,
+  epoch: null,
   routes: new Map(),
   printed: new Set(),
   recentEvents: [],
@@ -109,7 +112,7 @@ function milestoneOf(story: DrillStory, event: OutlastEvent): KeyedLine | null {
         : null;
     case "epoch-changed":
       if (event.phase === "sealing") return milestone("failover", `${event.coordinator} begins a failover`);
-      return event.phase === "opened" && event.primary !== null
+      return event.phase === "opened" && event.primary !== null && event.epoch !== story.epoch
         ? milestone(`epoch ${event.epoch}`, `${event.primary} is the primary (epoch ${event.epoch})`)
         : null;
     case "route-changed": {
@@ -179,7 +182,8 @@ function followRecovery(story: DrillStory, event: OutlastEvent): Step {
           ...event.groups.map(({ region, sites }) => [region, sites.join(", ")] as const),
         ])
       : story.routes;
-  return { ...step, story: { ...step.story, routes, leader: leaderIn(event) ?? story.leader } };
+  const epoch = event.event === "epoch-changed" && event.phase === "opened" ? event.epoch : story.epoch;
+  return { ...step, story: { ...step.story, routes, epoch, leader: leaderIn(event) ?? story.leader } };
 }
 
 /** Defers events until the fault is reported, when it is known which of them came after it. */

@@ -252,10 +252,11 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
       await waitForCondition(admin, "still", "Ready", "NoPodYet");
       before = await versions();
     }
+    const laterPlan = await withNode(admin, "after-still");
     {
       await using operator = startOperator(connection);
       operator.answers(HEALTHY_SITES);
-      await applyObject(admin, (await withNode(admin, "after-still"))());
+      await applyObject(admin, laterPlan());
       await waitForCondition(admin, "after-still", "Ready", "NoPodYet"); // "still" was reconciled before this plan
       assert.deepEqual(await versions(), before);
     }

@@ -58,6 +58,21 @@ const load = (lengthMs: number, failsAt: (atMs: number) => readonly string[]): D
   );
 const BOTH = ["new-connection", "pool"];
 
+test("an epoch that a rebuilt store announces again is no new primary", () => {
+  const opened = (atMs: number, epoch: number, primary: string) =>
+    at(atMs, "frankfurt", {
+      event: "epoch-changed",
+      epoch,
+      phase: "opened",
+      primary,
+      coordinator: primary,
+    } as EventBody);
+  assert.deepEqual(
+    linesOf([opened(0, 1, "paris"), fault(1_000), opened(2_000, 1, "paris"), opened(3_000, 2, "frankfurt")]),
+    ["+0.00 s  Paris lost", "+2.00 s  frankfurt is the primary (epoch 2)"],
+  );
+});
+
 test("a PostgreSQL failover prints each milestone once, as the tutorial shows", async () => {
   const lines = linesOf(await replay(FAILOVER_RELEASE, "paris"));
   const failover = [

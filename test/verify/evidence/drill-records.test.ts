@@ -34,6 +34,14 @@ const editResult = (from: RegExp, to: string) => async (drill: string) => {
   await writeFile(file, (await readFile(file, "utf8")).replace(from, to));
 };
 
+test("evidence still opens if its events have a field that has since been renamed", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-records-"));
+  await cp(RELEASED, directory.path, { recursive: true });
+  await editResult(/"event": "replicas-changed",/g, `$& "degraded": true,`)(join(directory.path, ID));
+  const { drills, damaged } = await readDrillEvidence(directory.path, clock);
+  assert.deepEqual([drills.length, damaged], [1, []]);
+});
+
 for (const [what, damage, because] of [
   ["an edited plan", (drill: string) => appendFile(join(drill, "plan.yaml"), "# edited\n"), /digest/],
   ["a missing plan", (drill: string) => rm(join(drill, "plan.yaml")), /plan\.yaml is missing/],

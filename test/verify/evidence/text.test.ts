@@ -81,6 +81,14 @@ test("clients near the lost site are not passed over when the others did not fai
   );
 });
 
+test("a journal that could not be checked is named beside the verdicts that hold", () => {
+  const verdicts = sampleDrill().result.status.verdicts.map((each) =>
+    each.model === "journal" ? { ...each, verdict: "unknown" as const } : each,
+  );
+  const text = drillHeadline(withStatus({ verdicts }));
+  for (const sentence of [/ Linearizable\./, / Writes not verified\./]) assert.match(text, sentence);
+});
+
 test("an unknown figure is shown as unknown, never as 0 or as success", () => {
   const unknown = {
     lostAcknowledgedWrites: null,

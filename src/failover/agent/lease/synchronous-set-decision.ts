@@ -145,15 +145,21 @@ function withReconnectingVoters(target: QuorumVoters, state: SynchronousSetState
   return { ...target, voters: [...new Set([...target.voters, ...reconnecting])] };
 }
 
+/** What a plan requires of the synchronous set. */
+export type PlannedQuorum = Pick<SynchronousSetState, "acknowledgements" | "regions">;
+
+/** Whether commits wait for as many standbys as the plan requires, and only for those in the regions that it allows. */
+export const hasPlannedVoters = (
+  { primary, standbys: voters, acknowledgements }: SynchronousSet,
+  planned: PlannedQuorum,
+): boolean =>
+  acknowledgements >= planned.acknowledgements &&
+  eligibleVoters(planned.regions, primary, voters).length === voters.length;
+
 /** Whether the plan's standbys are back after a forced recovery, so that its rules for a missing standby apply again. */
 export function hasPlannedStandbys(state: SynchronousSetState): boolean {
-  const { synchronousSet, replication, acknowledgements, regions, promotableSites, maxHealthyLag } = state;
-  const { primary, standbys: voters } = synchronousSet;
-  if (acknowledgements > 0)
-    return (
-      synchronousSet.acknowledgements >= acknowledgements &&
-      eligibleVoters(regions, primary, voters).length === voters.length
-    );
+  const { synchronousSet, replication, acknowledgements, promotableSites, maxHealthyLag } = state;
+  if (acknowledgements > 0) return hasPlannedVoters(synchronousSet, state);
   return replication.standbys.some(
     ({ name, state: senderState, flushed }) =>
       promotableSites.includes(name) &&

@@ -12,7 +12,7 @@ import { type MemberBootstrap, startMemberBootstrap } from "./bootstrap.ts";
 import { type MemberPoller, type MemberPollerOptions, startMemberPoller } from "./poller.ts";
 import { standbySkippedPolls } from "./poll-interval.ts";
 import { runCommitProbes } from "./commit-probe.ts";
-import { replicaChangeLogger } from "../standby/replica-events.ts";
+import { areCommitsUnprotected, replicaChangeLogger } from "../standby/replica-events.ts";
 import { trackDurableLog } from "../standby/durable-log.ts";
 import { trackLogIntegrity } from "../standby/log-integrity.ts";
 import { type LimitSync, startLimitSync } from "./limit-sync.ts";
@@ -52,7 +52,7 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     site,
     peers.map(({ name }) => name),
     log,
-    () => acknowledgements > 0 && decisions.state().view?.opened?.value.acknowledgements === 0,
+    () => areCommitsUnprotected(plan, decisions.state().view),
   );
   const discardsLog = requireReplication(engine).discardsUnappliedLog === true;
   const trackLog = discardsLog ? trackLogIntegrity : trackDurableLog;

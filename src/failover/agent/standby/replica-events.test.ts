@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { EpochRecord, SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
-import { upToDateStandbys, replicaChangeLogger } from "./replica-events.ts";
-import { testReplication } from "../../state-machine/test-records.ts";
+import { areCommitsUnprotected, upToDateStandbys, replicaChangeLogger } from "./replica-events.ts";
+import { testClusterView, testReplication } from "../../state-machine/test-records.ts";
 
 const view = (change: Partial<ReplicationView> = {}) =>
   testReplication(100, { epochs: [{ epoch: 3, timeline: 3, begins: 0, serves: 4 }], timeline: 4, ...change });
@@ -30,9 +31,9 @@ test("with snapshot replication, a standby keeps up if it lacks only the snapsho
 
 test("changes in which standbys keep up are logged for one timeline, after a minimum interval", () => {
   const events: unknown[] = [];
-  let isDegraded = true;
+  let isUnprotected = true;
   const log = { emit: (event: unknown) => void events.push(event) };
-  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], log, () => isDegraded);
+  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], log, () => isUnprotected);
   const observe = (atMs: number, flushed: number, standbys: ReplicationView["standbys"], timeline = 4) => {
     const replication = view({ flushed, standbys, timeline });
     const value = {
@@ -49,15 +50,15 @@ test("changes in which standbys keep up are logged for one timeline, after a min
   observe(0, 100, both(100));
   observe(20, 150, both(100)); // less than MOMENT_MS later
   observe(250, 200, both(100));
-  isDegraded = false;
+  isUnprotected = false;
   observe(500, 300, both(200));
   observe(750, 400, [standby("frankfurt", 300), standby("london", 200)]);
   observe(1_000, 500, both(400), 5);
   logChanges({ kind: "unknown", reason: "not running", sinceMs: 0 });
   assert.deepEqual(
     events
-      .map((event) => event as { behind: string[]; degraded?: true })
-      .map(({ behind, degraded }) => [behind, degraded]),
+      .map((event) => event as { behind: string[]; isUnprotected?: true })
+      .map(({ behind, isUnprotected }) => [behind, isUnprotected]),
     [
       [[], true],
       [[], undefined],
@@ -65,3 +66,33 @@ test("changes in which standbys keep up are logged for one timeline, after a min
     ],
   );
 });
+
+/** The store in epoch 2, whose primary is paris. */
+const storeWith = (set: Partial<SynchronousSet>) =>
+  testClusterView(1, {
+    epoch: { revision: 1, value: { epoch: 2 } as EpochRecord },
+    opened: {
+      revision: 1,
+      value: { epoch: 2, primary: "paris", standbys: ["frankfurt", "hanau"], acknowledgements: 1, ...set },
+    },
+  });
+const ANY_STANDBY = { acknowledgements: 1 };
+const OTHER_REGIONS = {
+  acknowledgements: 1,
+  regions: { paris: "west", orly: "west", frankfurt: "central", hanau: "central" },
+};
+
+for (const [situation, plan, store, isUnprotected] of [
+  ["the planned synchronous set", ANY_STANDBY, storeWith({}), false],
+  ["voters only in other regions", OTHER_REGIONS, storeWith({}), false],
+  ["an asynchronous plan", { acknowledgements: 0 }, null, false],
+  ["no voter", ANY_STANDBY, storeWith({ standbys: [], acknowledgements: 0 }), true],
+  ["a voter in the primary's region", OTHER_REGIONS, storeWith({ standbys: ["orly", "hanau"] }), true],
+  ["fewer acknowledgements than planned", { acknowledgements: 2 }, storeWith({}), true],
+  ["bypassed standbys", ANY_STANDBY, storeWith({ bypassed: true }), true],
+  ["the set of an earlier epoch", ANY_STANDBY, storeWith({ epoch: 1 }), true],
+  ["no view of the store", ANY_STANDBY, null, true],
+] as const)
+  test(`with ${situation}, commits are ${isUnprotected ? "" : "not "}reported as unprotected`, () => {
+    assert.equal(areCommitsUnprotected(plan, store), isUnprotected);
+  });

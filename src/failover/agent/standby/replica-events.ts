@@ -4,6 +4,8 @@
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import type { ClusterView } from "../../state-machine/cluster-view.ts";
+import { hasPlannedVoters, type PlannedQuorum } from "../lease/synchronous-set-decision.ts";
 
 /** The minimum time between samples: longer than a round trip to any standby, but short enough to seem immediate. */
 const SAMPLE_INTERVAL_MS = 200;
@@ -17,12 +19,20 @@ export const upToDateStandbys = (previous: ReplicationView, current: Replication
     .map(({ name }) => name)
     .toSorted((a, b) => a.localeCompare(b));
 
+/** Whether the plan is synchronous, and the store does not show that the standbys it requires have every commit. */
+export function areCommitsUnprotected(plan: PlannedQuorum, view: ClusterView | null): boolean {
+  if (plan.acknowledgements === 0) return false;
+  const synchronousSet = view?.opened?.value;
+  if (synchronousSet === undefined || synchronousSet.epoch !== view?.epoch?.value.epoch) return true;
+  return synchronousSet.bypassed === true || !hasPlannedVoters(synchronousSet, plan);
+}
+
 /** Returns a function to call with each observation of the member. */
 export function replicaChangeLogger(
   site: string,
   standbySites: readonly string[],
   log: Pick<Log, "emit">,
-  isDegraded: () => boolean,
+  isUnprotectedNow: () => boolean,
 ): (reading: Reading<MemberObservation>) => void {
   let lastSample: { readonly replication: ReplicationView; readonly atMs: number } | null = null;
   let lastKey = "";
@@ -46,8 +56,8 @@ export function replicaChangeLogger(
     const upToDate = upToDateStandbys(previousSample.replication, replication);
     const behind = standbySites.filter((name) => !upToDate.includes(name));
     const epoch = reading.value.term;
-    const degraded = isDegraded();
-    const key = `${epoch} ${behind.join()} ${degraded}`;
+    const isUnprotected = isUnprotectedNow();
+    const key = `${epoch} ${behind.join()} ${isUnprotected}`;
     if (key === lastKey) return;
     lastKey = key;
     log.emit({
@@ -56,7 +66,7 @@ export function replicaChangeLogger(
       epoch,
       keepingUp: upToDate,
       behind,
-      ...(degraded && { degraded }),
+      ...(isUnprotected && { isUnprotected }),
     });
   };
 }

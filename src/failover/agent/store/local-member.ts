@@ -17,6 +17,8 @@ import {
 } from "../member/consensus-member.ts";
 import { reclaimSpace } from "../member/space-reclaim.ts";
 import { fetchPeerData } from "../loop/peer-status.ts";
+import { newProblemBoard } from "../readiness/problem-board.ts";
+import { storeContactTracker } from "../../status/store-contact.ts";
 
 export interface StoreMemberOptions {
   readonly plan: Plan;
@@ -91,8 +93,18 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
   });
   const { leadership } = engine;
   if (leadership === undefined) throw new RangeError(`${engine.kind} cannot be used as a consensus store`);
+  // This board only logs, because `outlast status` derives the problem from the agent's status.
+  const [board, trackContact] = [newProblemBoard(log), storeContactTracker()];
   return {
     ...member,
+    async poll(signal) {
+      await member.poll(signal);
+      const { observed, attached } = member.status();
+      board.report(
+        "store",
+        trackContact(observed.kind === "known" ? observed.value.quorum : null, clock.nowMs(), attached),
+      );
+    },
     moveLeader: (to, signal) => leadership.moveLeader(spec, to, signal),
     voteAlone: (signal) => leadership.stepTowardsSoleVoter(spec, signal),
     admitLearner: (signal) => leadership.admitLearner(spec, signal),

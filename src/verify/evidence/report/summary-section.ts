@@ -157,8 +157,19 @@ ${status.partitions === undefined && status.phase === "complete" ? factsOf(resul
 </header>`;
 }
 
+/** A recipe's probes need not show that a replica has caught up. */
+function redundancyFact({ spec, status: { timeToFullRedundancyMs: afterMs } }: DrillResult): Html {
+  const [name, caption] =
+    spec.recipe === undefined
+      ? ["Full redundancy restored", "after the fault"]
+      : ["All members ready", "after the fault; replicas may need longer to catch up"];
+  return afterMs === null
+    ? fact(name, "no", "not before the drill ended", "open")
+    : fact(name, formatShortDuration(afterMs), caption, "");
+}
+
 function factsOf(result: DrillResult): Html {
-  const { failedMs, timeToFullRedundancyMs } = result.status;
+  const { failedMs } = result.status;
   const figures = runFigures(result.status);
   const hasSeveralOutages = figures.clients.some(({ counted, outageCount }) => counted && outageCount > 1);
   return html`<dl class="facts">
@@ -169,6 +180,6 @@ ${rpoFact(result)}
 ${consistencyFact(result)}
 ${restoredFacts(result)}
 ${hasSeveralOutages ? fact("Total downtime", formatShortDuration(failedMs), "sum of all outages", "") : null}
-${isMeasurement(result) ? null : fact("Full redundancy restored", formatShortDuration(timeToFullRedundancyMs), "after the fault", "")}
+${isMeasurement(result) ? null : redundancyFact(result)}
 </dl>`;
 }

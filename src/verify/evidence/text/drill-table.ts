@@ -125,6 +125,14 @@ function restoredLine({ status }: DrillResult): string {
   return `${requested}Restored    to ${formatDuration(restoredStateAgeMs)} before the fault${predictionNote}${availabilityNote}\n`;
 }
 
+/** A recipe's probes need not show that a replica has caught up. */
+function redundancyLine({ spec, status: { timeToFullRedundancyMs: afterMs } }: DrillResult): string {
+  if (afterMs === null) return "";
+  return spec.recipe === undefined
+    ? `Redundancy  restored after ${formatDuration(afterMs)}\n`
+    : `Members     all passed the recipe's ready probes after ${formatDuration(afterMs)}; replicas may need longer to catch up\n`;
+}
+
 /** The divergence of an eventually consistent workload. */
 function divergenceLines({ status: { divergence, marks } }: DrillResult): string {
   if (divergence === undefined) return "";
@@ -170,9 +178,7 @@ export function drillText(result: DrillResult): string {
       : `Predicted   RTO ${formatDuration(predicted.recoveryTimeMs)}${predictedLossLine(result)} (recorded before the fault)\n`,
     restoredLine(result),
     breakdownLine(result),
-    status.timeToFullRedundancyMs === null
-      ? ""
-      : `Redundancy  restored after ${formatDuration(status.timeToFullRedundancyMs)}\n`,
+    redundancyLine(result),
     `Load        ${formatCount(ratePerSecond)} requests/s per client profile (${profiles.map(profileLabel).join(", ")}), deadline ${formatDuration(deadlineMs)}\n`,
     spec.durability === undefined ? "" : `Durability  ${spec.durability}\n`,
     ...describeUserData(result).map((line) => `Data        ${line}\n`),

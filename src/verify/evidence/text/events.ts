@@ -78,7 +78,9 @@ function describeKnownEvent(event: TimelineEvent): EventDescription {
     case "replicas-changed": {
       const text = `epoch ${event.epoch}: standbys caught up with ${event.primary}: ${event.keepingUp.join(", ") || "none"}`;
       if (event.behind.length > 0) return bad(`${text}; lagging: ${event.behind.join(", ")}`);
-      return event.degraded === true ? plain(`${text}; none is synchronous yet`) : good(text);
+      return event.isUnprotected === true
+        ? plain(`${text}; commits are not yet protected as planned`)
+        : good(text);
     }
     case "member-replaced":
       return change(`member ${event.member} replaced: ${event.because}`);

@@ -163,6 +163,8 @@ function overwrittenSentence({ divergence }: DrillStatus): string[] {
 function verdictSentences({ verdicts }: DrillStatus): string[] {
   if (verdicts.length === 0) return ["No verdict on consistency."];
   const sentences = verdicts.flatMap((verdict) => {
+    if (verdict.model === "journal" && verdict.verdict === "unknown")
+      return [...describeJournalAnomalies(verdict), verdictLabel(verdict)];
     if (verdict.model === "journal") return describeJournalAnomalies(verdict);
     return /^(?:linearizable|queue-order|bank$)/.test(verdict.model) || verdict.verdict !== "valid"
       ? [verdictLabel(verdict)]

@@ -4,13 +4,14 @@ import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { RecoveryPredictor } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import type { LabChange } from "../../lab/changes.ts";
+import { waitForRedundancy } from "../lab/redundant-at-fault.ts";
 import { runTag } from "../../load/schedule.ts";
-import { areCountedClientsServed } from "../lab/client-progress.ts";
+import { areCountedClientsServed, recoveryShownAfterMs } from "../lab/client-progress.ts";
 import { type FaultTarget, sitesHit } from "../lab/faults/fault.ts";
 import { memberProcess } from "../lab/faults/processes.ts";
 import { lostSites } from "../lab/inject-fault.ts";
 import { labDrillCriteria, worstCountedClients } from "../lab/lab-criteria.ts";
-import { describeNotServing, isLabRedundantSince } from "../lab/lab-view.ts";
+import { describeNotServing, isLabRedundant, isLabRedundantSince } from "../lab/lab-view.ts";
 import { runbookForFault } from "../lab/operator-runbook.ts";
 import type { LabDrillContext, LabDrillRequest } from "../lab/request.ts";
 import type { RunbookFactory } from "../lab/runbook.ts";
@@ -42,7 +43,14 @@ export const engineWorkload =
     let predictRecovery: RecoveryPredictor | null = null;
     let accounts: DrillAccounts | null = null;
     let hasWritten = false;
-    const criteria = (target: FaultTarget) => runbook.adjustCriteria(labDrillCriteria(plan, request, target));
+    const notes: string[] = [];
+    const doubts: string[] = [];
+    const criteria = (target: FaultTarget) =>
+      runbook.adjustCriteria({
+        ...labDrillCriteria(plan, request, target),
+        reportNotes: notes,
+        inconclusiveReasons: doubts,
+      });
     return {
       watch,
       longestHoldMs: runbook.longestMs,
@@ -83,6 +91,20 @@ export const engineWorkload =
         );
       },
       beforeSteadyPhase: () => runbook.beforeFault(),
+      async afterSteadyPhase() {
+        // Waiting for an asynchronous replica to catch up would hide the lag that the RPO measures.
+        const waitsForReplicas = strategy.drillRules.guarantee === "strong";
+        const found = await waitForRedundancy(
+          watch,
+          (view) =>
+            view.storeOutages.size === 0 && (!waitsForReplicas || isLabRedundant(view, plan))
+              ? null
+              : describeNotServing(view, plan),
+          context,
+        );
+        notes.push(...found.notes);
+        doubts.push(...found.doubts);
+      },
       hitsLeader: (target) => sitesHit(fault, target, topology).includes(currentView().leader ?? ""),
       predict(target, hitsLeader) {
         const clients = worstCountedClients(context.plan, request);
@@ -117,10 +139,10 @@ export const engineWorkload =
         const { objectives, excludedFromRto } = criteria(target);
         const regions = plan.regions.map(({ name }) => name);
         // An outage that outlasts the objective has missed it, whenever it ends.
-        const withinMs = Math.min(objectives.recoveryTimeMs ?? Infinity, servesWithinMs(context));
+        const outageMs = Math.min(objectives.recoveryTimeMs ?? Infinity, servesWithinMs(context));
         await watch.until(
           (view) => areCountedClientsServed(view, regions, excludedFromRto, healedNs, load.ratePerSecond),
-          withinMs,
+          outageMs + recoveryShownAfterMs(load.ratePerSecond),
         );
       },
       marks: () => runbook.marks(),

@@ -3,6 +3,7 @@
 import { AVAILABILITY_DEFAULTS } from "../../../checkers/availability/availability.ts";
 import type { OutlastEvent } from "../../../core/event.ts";
 import { isClientFailing, WARMED_UP_NS } from "../../drills/clients/before-fault.ts";
+import { PROGRESS_MS } from "../../load/run-load.ts";
 import type { DrillCriteria } from "../contract.ts";
 
 type ProgressReport = Extract<OutlastEvent, { event: "load-progress" }>;
@@ -89,6 +90,13 @@ export function recentSuccess(
 const EDGE_INTERVALS = 4;
 const EDGES_MAX_MS = 10_000;
 
+const edgesMs = (ratePerSecond: number): number =>
+  Math.min(EDGES_MAX_MS, (EDGE_INTERVALS * 1_000) / ratePerSecond);
+
+/** How long the clients must run after an outage until their reports show the recovery. */
+export const recoveryShownAfterMs = (ratePerSecond: number): number =>
+  AVAILABILITY_DEFAULTS.windowMs + edgesMs(ratePerSecond) + PROGRESS_MS;
+
 /** Whether no client that counts towards the RTO has failed in the latest window that the checker needs to see. */
 export const areCountedClientsServed = (
   view: ClientProgress,
@@ -99,9 +107,8 @@ export const areCountedClientsServed = (
 ): boolean =>
   regions.every((region) => {
     if (excluded.regions.includes(region)) return true;
-    const edgesMs = Math.min(EDGES_MAX_MS, (EDGE_INTERVALS * 1_000) / ratePerSecond);
     // Successes in the edges alone must not count.
-    return [0, edgesMs].every((extraMs) => {
+    return [0, edgesMs(ratePerSecond)].every((extraMs) => {
       const shares = recentSuccess(view, region, sinceNs, AVAILABILITY_DEFAULTS.windowMs + extraMs);
       return (
         shares !== null &&

@@ -100,9 +100,9 @@ export const labSites =
           marks.push({ mark: "event", at: Number(postponement.servedSinceNs - originNs), name: WARM_UP_END });
           await lab.call("fidelity", { reset: true });
         }
-        await workload.afterSteadyPhase?.(target);
         if (benchmark !== undefined && writes !== null)
           steadyState = { ...writes, wideArea: await countWideAreaTraffic(benchmark.trafficMs, context) };
+        await workload.afterSteadyPhase?.(target);
         hitsLeader = workload.hitsLeader(target);
         if (!hitsLeader) doubts.push(...leaderMovedReasons(request, target, workload.leader()));
       },

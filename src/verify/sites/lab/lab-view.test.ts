@@ -5,6 +5,7 @@ import { loadPlan } from "../../../plan/load.ts";
 import {
   EMPTY_LAB_VIEW,
   canSiteCommit,
+  isLabRedundant,
   isLabRedundantSince,
   describeNotServing,
   applyLabEvent,
@@ -76,9 +77,12 @@ test("with a single primary, redundancy means that it can commit and that no sta
     site.name === "london" ? { ...site, witness: true as const } : site,
   );
   assert.ok(isLabRedundantSince(start, { ...replicated, sites: witness }, ["london"], 9_000_000n));
-  const degraded = applyLabEvent(start, { ...replicas(4, "paris", 1, []), degraded: true } as OutlastEvent);
-  assert.equal(since(degraded, [], 0), false);
-  assert.match(describeNotServing(degraded, replicated), /^paris has no synchronous standby yet/);
+  const unprotected = applyLabEvent(start, {
+    ...replicas(4, "paris", 1, []),
+    isUnprotected: true,
+  } as OutlastEvent);
+  assert.equal(since(unprotected, [], 0), false);
+  assert.match(describeNotServing(unprotected, replicated), /^commits at paris are not yet protected/);
   const behind = applyLabEvent(start, replicas(5, "paris", 1, ["london"]));
   assert.equal(since(behind, [], 0), false);
   assert.match(describeNotServing(behind, replicated), /^london is lagging behind paris/);
@@ -140,4 +144,54 @@ test("redundancy is not restored until a lost site is back in the consensus stor
     [false, true, true, false, true],
   );
   assert.match(describeNotServing(viewAfter(fault), replicated), /london has not rejoined/);
+});
+
+test("redundancy is not restored while the store member of any site is out of contact", () => {
+  const logged = (level: "info" | "warning", message: string) => ({
+    ...at(6, "frankfurt", { event: "log", level, message }),
+    component: "agent",
+  });
+  const down = logged("warning", "problem STORE_MEMBER_DOWN: it does not answer; check it");
+  const resolved = logged("info", "problem STORE_MEMBER_DOWN is resolved");
+  const restarted = at(7, "frankfurt", {
+    event: "member-ready",
+    member: "frankfurt's store",
+    role: "follower",
+    term: 1,
+  });
+  const viewAfter = (events: OutlastEvent[]) =>
+    [
+      at(1, "paris", { event: "term-changed", member: "paris", term: 1, leader: "paris" }),
+      able(2, true),
+      at(9, "paris", { event: "replicas-changed", primary: "paris", epoch: 1, keepingUp: [], behind: [] }),
+      ...events,
+    ].reduce(applyLabEvent, EMPTY_LAB_VIEW);
+  assert.deepEqual(
+    [[], [down], [down, resolved], [down, restarted]].map((events) =>
+      isLabRedundantSince(viewAfter(events), replicated, ["london"], 5_000_000n),
+    ),
+    [true, false, true, true],
+  );
+  assert.match(describeNotServing(viewAfter([down]), replicated), /member at frankfurt does not answer/);
+});
+
+test("a report from an earlier epoch of the same primary does not show redundancy", () => {
+  const opened = (ms: number, epoch: number) =>
+    at(ms, "paris", {
+      event: "epoch-changed",
+      epoch,
+      phase: "opened",
+      coordinator: "paris",
+      primary: "paris",
+    });
+  const caughtUp = (ms: number, epoch: number) =>
+    at(ms, "paris", { event: "replicas-changed", primary: "paris", epoch, keepingUp: [], behind: [] });
+  const isRedundantAfter = (...events: OutlastEvent[]) =>
+    isLabRedundant(
+      [opened(1, 1), able(2, true), caughtUp(3, 1), ...events].reduce(applyLabEvent, EMPTY_LAB_VIEW),
+      replicated,
+    );
+  assert.equal(isRedundantAfter(), true);
+  assert.equal(isRedundantAfter(opened(4, 2)), false);
+  assert.equal(isRedundantAfter(opened(4, 2), caughtUp(5, 2)), true);
 });

@@ -10,7 +10,8 @@ import { type ClientProgress, withProgressReport } from "./client-progress.ts";
 export interface LabView extends RedundancyView, ClientProgress {
   /** Site → since when its member of the consensus store has been ready, or null if it has stopped since. */
   readonly storeReadyNs: ReadonlyMap<string, bigint | null>;
-  readonly term: number;
+  /** The sites whose agent has reported that its store member hangs or has no quorum. */
+  readonly storeOutages: ReadonlySet<string>;
   /** Client region → the sites in its gateway's latest route. */
   readonly routes: ReadonlyMap<string, readonly string[]>;
   /** Site → its agent's latest warning or error since its member was last ready. */
@@ -20,6 +21,7 @@ export interface LabView extends RedundancyView, ClientProgress {
 export const EMPTY_LAB_VIEW: LabView = {
   commitStatus: new Map(),
   storeReadyNs: new Map(),
+  storeOutages: new Set(),
   leader: null,
   term: 0,
   standbyReport: null,
@@ -36,12 +38,20 @@ const withoutWarning = (view: LabView, site: string): LabView => ({
   agentWarnings: new Map([...view.agentWarnings].filter(([each]) => each !== site)),
 });
 
+const STORE_PROBLEM = "problem STORE_MEMBER_DOWN";
+
+function withStoreOutage(view: LabView, site: string, isDown: boolean): LabView {
+  const others = [...view.storeOutages].filter((each) => each !== site);
+  return { ...view, storeOutages: new Set(isDown ? [...others, site] : others) };
+}
+
 /** Agents log each problem when it appears and when it is resolved (src/failover/agent/readiness/problem-board.ts). */
 function withAgentLog(
   view: LabView,
   site: string,
   { level, message }: { readonly level: string; readonly message: string },
 ): LabView {
+  if (message.startsWith(STORE_PROBLEM)) return withStoreOutage(view, site, level !== "info");
   if (level !== "info") return { ...view, agentWarnings: withEntry(view.agentWarnings, site, message) };
   const resolved = /^(problem \w+) is resolved$/.exec(message)?.[1];
   const isLastWarning =
@@ -67,7 +77,10 @@ function withStoreMember(
   const site = eventLocationOf(event);
   return event.member === site
     ? view
-    : { ...view, storeReadyNs: withEntry(view.storeReadyNs, site, readyNs) };
+    : {
+        ...(readyNs === null ? view : withStoreOutage(view, site, false)),
+        storeReadyNs: withEntry(view.storeReadyNs, site, readyNs),
+      };
 }
 
 function withStoppedSite(view: LabView, site: string, atNs: bigint): LabView {
@@ -99,12 +112,14 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
         ? { ...view, term: event.term, leader: event.leader }
         : view;
     case "replicas-changed": {
-      const { primary, epoch, behind: laggingSites, degraded = false } = event;
+      const { primary, epoch, behind: laggingSites, isUnprotected = false } = event;
       const previous = view.standbyReport;
       const atNs = BigInt(event.at);
       const isOlder =
         previous !== null && (epoch < previous.epoch || (epoch === previous.epoch && atNs < previous.atNs));
-      return isOlder ? view : { ...view, standbyReport: { primary, epoch, laggingSites, degraded, atNs } };
+      return isOlder
+        ? view
+        : { ...view, standbyReport: { primary, epoch, laggingSites, isUnprotected, atNs } };
     }
     case "route-changed": {
       const location = eventLocationOf(event);
@@ -147,14 +162,14 @@ export function isLabRedundant(view: LabView, plan: Plan): boolean {
   );
 }
 
-/** Like `isLabRedundant`, but the reports about the lost sites must be newer than `sinceNs`, and they must be back in the store. */
+/** Like `isLabRedundant`, but the reports about the lost sites must be newer than `sinceNs`, and every site must be in the store. */
 export function isLabRedundantSince(
   view: LabView,
   plan: Plan,
   lostSites: readonly string[],
   sinceNs: bigint,
 ): boolean {
-  if (!isLabRedundant(view, plan)) return false;
+  if (!isLabRedundant(view, plan) || view.storeOutages.size > 0) return false;
   if (lostSites.some((site) => view.storeReadyNs.get(site) === null)) return false;
   // A witness does not appear in reports about redundancy.
   if (!dataSites(plan).some(({ name }) => lostSites.includes(name))) return true;
@@ -186,8 +201,14 @@ export function describeNotServing(view: LabView, plan: Plan, otherwise = "nothi
     ...leader,
     ...strategyOf(plan).drillRules.redundancyGaps(view),
     ...outsideStore,
+    ...[...view.storeOutages].map(
+      (site) => `the consensus store's member at ${site} does not answer or has no quorum`,
+    ),
     ...unrouted,
   ];
-  const warnings = [...view.agentWarnings].map(([site, message]) => `last warning at ${site}: ${message}`);
+  // The remedy is for a server, and the process ID is that of the site's own namespace.
+  const warnings = [...view.agentWarnings].map(
+    ([site, message]) => `last warning at ${site}: ${message.replace(/; run 'kill [^']*'$/, "")}`,
+  );
   return [obstacles.join(", ") || otherwise, ...warnings].join("; ");
 }

@@ -8,6 +8,9 @@ import { allAccounts, type BankPlan } from "../../load/bank/plan.ts";
 import type { RecipeTask } from "../../load/recipe/jobs.ts";
 import type { MeasurementClientKind } from "../external/measurement.ts";
 import { clientKindsFor } from "../external/start-clients.ts";
+import { areCountedClientsServed } from "../lab/client-progress.ts";
+import type { FaultTarget } from "../lab/faults/fault.ts";
+import { waitForRedundancy } from "../lab/redundant-at-fault.ts";
 import { type AnyDrillRequest, firstRegionOf } from "../lab/request.ts";
 import { waitWithNotice } from "../lab/watch.ts";
 import type { OpenLabWorkload } from "../lab/workload.ts";
@@ -70,6 +73,19 @@ export const recipeWorkload =
             accounts: allAccounts(bank).map(({ name }) => name),
             failedShard: failingShard?.shard ?? null,
           };
+    const criteria = ({ site }: FaultTarget) =>
+      recipeCriteria(
+        plan,
+        { fault, load, site, bank: bankCriteria() },
+        { notes: [...(run?.facts.warnings ?? []), ...notes], inconclusiveReasons, afterHeal },
+      );
+
+    const notReadyIn = (view: RecipeView) =>
+      plan.sites.map(({ name }) => name).filter((site) => !isMemberReady(view, site));
+    function firstNotReady(view: RecipeView): string | null {
+      const [site] = notReadyIn(view);
+      return site === undefined ? null : `${site} is not ready: ${describeNotReady(view, plan, site)}`;
+    }
 
     async function hold(held: HeldFault): Promise<void> {
       const awaited = (view: RecipeView) => awaitedBeforeHeal(view, held, clock.nowNs());
@@ -97,8 +113,7 @@ export const recipeWorkload =
     /** Returns whether all members are ready again. A former leader may pass its probes until it learns of its successor. */
     async function membersReturn(): Promise<boolean> {
       const { currentView } = watch;
-      const notReady = () =>
-        plan.sites.map(({ name }) => name).filter((site) => !isMemberReady(currentView(), site));
+      const notReady = () => notReadyIn(currentView());
       const leaders = () => leaderClaims(currentView()).map(({ site }) => site);
       await waitWithNotice(
         watch.logs,
@@ -150,7 +165,10 @@ export const recipeWorkload =
         return Promise.all(regions.map((region) => start(task, region)));
       },
       async afterSteadyPhase(target) {
-        inconclusiveReasons = await outsideDataReasons(fault.changes(target, topology), lab);
+        const outside = await outsideDataReasons(fault.changes(target, topology), lab);
+        const found = await waitForRedundancy(watch, firstNotReady, context);
+        notes.push(...found.notes);
+        inconclusiveReasons = [...outside, ...found.doubts];
       },
       hitsLeader: (target) =>
         target.site === leader() && target.process === processToHit(plan, target.site, null),
@@ -158,8 +176,15 @@ export const recipeWorkload =
       hold: ({ site }, hitsLeader, appliedNs) => hold({ fault, site, hitsLeader, appliedNs, regions }),
       waitUntilRedundant: membersReturn,
       // A returning member may cause another election. If the clients never recover, the result says so.
-      waitUntilServedAgain: ({ healedNs }) =>
-        watch.until((view) => areClientsServed(view, regions, healedNs), plan.failoverTimeoutMs),
+      waitUntilServedAgain({ target, healedNs }) {
+        const { excludedFromRto } = criteria(target);
+        return watch.until(
+          (view) =>
+            areClientsServed(view, regions, healedNs) &&
+            areCountedClientsServed(view, regions, excludedFromRto, healedNs, load.ratePerSecond),
+          plan.failoverTimeoutMs,
+        );
+      },
       async readBack(loads, omittedId) {
         const histories = loads.map(({ historyFile }) => historyFile);
         const reader = await start({ kind: "read-back", histories, omittedId, bank }, firstRegionOf(context));
@@ -171,12 +196,7 @@ export const recipeWorkload =
         return { historyFiles: [reader.historyFile], failures: missing };
       },
       versions: () => (run === null ? {} : { target: run.facts.product }),
-      criteria: ({ site }) =>
-        recipeCriteria(
-          plan,
-          { fault, load, site, bank: bankCriteria() },
-          { notes: [...(run?.facts.warnings ?? []), ...notes], inconclusiveReasons, afterHeal },
-        ),
+      criteria,
       [Symbol.dispose]: () => watch[Symbol.dispose](),
     };
   };

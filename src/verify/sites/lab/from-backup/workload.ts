@@ -98,8 +98,9 @@ export const withUserApplication =
         await application.start(originNs).catch(failBeforeFault);
       },
       async afterSteadyPhase(target) {
-        await workload.afterSteadyPhase?.(target);
-        if (await waitForChecks(originNs, RECONNECTS_WITHIN_MS)) return;
+        // The check for redundancy comes last, so that nothing delays the fault after it.
+        if (await waitForChecks(originNs, RECONNECTS_WITHIN_MS))
+          return await workload.afterSteadyPhase?.(target);
         await application.showLogs();
         await failBeforeFault(
           definiteError(
