@@ -102,7 +102,7 @@ export type EventBody =
       readonly measuredMs: number;
       readonly deviates: boolean;
     }
-  /** Logged by the primary's site. Lists the replicas that have and have not flushed its recent writes. */
+  /** Logged by the primary's site. Lists the replicas that have and have not flushed its recent writes. One that has yet to join the synchronous set is behind. */
   | {
       readonly event: "replicas-changed";
       readonly primary: string;

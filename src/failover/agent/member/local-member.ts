@@ -12,7 +12,7 @@ import { type MemberBootstrap, startMemberBootstrap } from "./bootstrap.ts";
 import { type MemberPoller, type MemberPollerOptions, startMemberPoller } from "./poller.ts";
 import { standbySkippedPolls } from "./poll-interval.ts";
 import { runCommitProbes } from "./commit-probe.ts";
-import { areCommitsUnprotected, replicaChangeLogger } from "../standby/replica-events.ts";
+import { areCommitsUnprotected, expectedVoters, replicaChangeLogger } from "../standby/replica-events.ts";
 import { trackDurableLog } from "../standby/durable-log.ts";
 import { trackLogIntegrity } from "../standby/log-integrity.ts";
 import { type LimitSync, startLimitSync } from "./limit-sync.ts";
@@ -52,7 +52,10 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     site,
     peers.map(({ name }) => name),
     log,
-    () => areCommitsUnprotected(plan, decisions.state().view),
+    () => {
+      const { view } = decisions.state();
+      return { isUnprotected: areCommitsUnprotected(plan, view), voters: expectedVoters(plan, site, view) };
+    },
   );
   const discardsLog = requireReplication(engine).discardsUnappliedLog === true;
   const trackLog = discardsLog ? trackLogIntegrity : trackDurableLog;

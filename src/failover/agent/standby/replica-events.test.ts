@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EpochRecord, SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
-import { areCommitsUnprotected, upToDateStandbys, replicaChangeLogger } from "./replica-events.ts";
+import {
+  areCommitsUnprotected,
+  expectedVoters,
+  upToDateStandbys,
+  replicaChangeLogger,
+} from "./replica-events.ts";
 import { testClusterView, testReplication } from "../../state-machine/test-records.ts";
 
 const view = (change: Partial<ReplicationView> = {}) =>
@@ -29,11 +34,28 @@ test("with snapshot replication, a standby keeps up if it lacks only the snapsho
   );
 });
 
+test("a standby that is due to be a voter keeps up only once it acknowledges commits", () => {
+  const joining = (name: string) => ({ ...standby(name, 100), synchronous: false });
+  const now = view({ standbys: [standby("frankfurt", 100), joining("london"), joining("orly")] });
+  assert.deepEqual(upToDateStandbys(view(), now, ["frankfurt", "london"]), ["frankfurt", "orly"]);
+});
+
+test("no standby is expected to vote if it is unpromotable, impaired, in the primary's region or asynchronous", () => {
+  const regions = { paris: "west", orly: "west", frankfurt: "central", hanau: "central", london: "north" };
+  const plan = { acknowledgements: 1, candidates: Object.keys(regions), regions };
+  const seals = { hanau: { value: { unpromotable: true } }, london: { value: { impaired: true } } };
+  assert.deepEqual(expectedVoters(plan, "paris", { seals }), ["frankfurt"]);
+  assert.deepEqual(expectedVoters({ ...plan, acknowledgements: 0 }, "paris", { seals }), []);
+});
+
 test("changes in which standbys keep up are logged for one timeline, after a minimum interval", () => {
   const events: unknown[] = [];
   let isUnprotected = true;
   const log = { emit: (event: unknown) => void events.push(event) };
-  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], log, () => isUnprotected);
+  const logChanges = replicaChangeLogger("paris", ["frankfurt", "london"], log, () => ({
+    isUnprotected,
+    voters: [],
+  }));
   const observe = (atMs: number, flushed: number, standbys: ReplicationView["standbys"], timeline = 4) => {
     const replication = view({ flushed, standbys, timeline });
     const value = {

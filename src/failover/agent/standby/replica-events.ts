@@ -1,23 +1,44 @@
 // Logs changes in which standbys keep up with the local primary. The state "streaming" is not enough, because it
 // persists for seconds after a silent partition. A standby keeps up if it has flushed the primary's position from the
-// previous sample.
+// previous sample and, if it is due to be a voter, acknowledges commits.
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
+import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
+import { eligibleVoters } from "../../state-machine/regions.ts";
 import { hasPlannedVoters, type PlannedQuorum } from "../lease/synchronous-set-decision.ts";
 
 /** The minimum time between samples: longer than a round trip to any standby, but short enough to seem immediate. */
 const SAMPLE_INTERVAL_MS = 200;
 
-/** Returns the sorted names of the standbys that keep up. */
-export const upToDateStandbys = (previous: ReplicationView, current: ReplicationView): string[] =>
+/**
+ * Returns the sorted names of the standbys that keep up. One of `voters` that has caught up still has to join the synchronous set,
+ * for which a MariaDB replica is disconnected.
+ */
+export const upToDateStandbys = (
+  previous: ReplicationView,
+  current: ReplicationView,
+  voters: readonly string[] = [],
+): string[] =>
   current.standbys
+    .filter(({ name, synchronous }) => synchronous || !voters.includes(name))
     .filter(
       ({ state, flushed }) => state === "streaming" && flushed >= previous.flushed - (previous.steps ?? 0),
     )
     .map(({ name }) => name)
     .toSorted((a, b) => a.localeCompare(b));
+
+/** The standbys that join the synchronous set as soon as they keep up. */
+export function expectedVoters(
+  plan: PlannedQuorum & { readonly candidates: readonly string[] },
+  primary: string,
+  view: ClusterView | null,
+): string[] {
+  if (plan.acknowledgements === 0) return [];
+  const unimpaired = promotableSites(plan.candidates, view).filter((site) => !isImpaired(site, view));
+  return eligibleVoters(plan.regions, primary, unimpaired);
+}
 
 /** Whether the plan is synchronous, and the store does not show that the standbys it requires have every commit. */
 export function areCommitsUnprotected(plan: PlannedQuorum, view: ClusterView | null): boolean {
@@ -32,7 +53,7 @@ export function replicaChangeLogger(
   site: string,
   standbySites: readonly string[],
   log: Pick<Log, "emit">,
-  isUnprotectedNow: () => boolean,
+  protectionNow: () => { readonly isUnprotected: boolean; readonly voters: readonly string[] },
 ): (reading: Reading<MemberObservation>) => void {
   let lastSample: { readonly replication: ReplicationView; readonly atMs: number } | null = null;
   let lastKey = "";
@@ -53,10 +74,10 @@ export function replicaChangeLogger(
     const previousSample = lastSample;
     lastSample = { replication, atMs: reading.atMs };
     if (previousSample === null || previousSample.replication.timeline !== replication.timeline) return;
-    const upToDate = upToDateStandbys(previousSample.replication, replication);
+    const { isUnprotected, voters } = protectionNow();
+    const upToDate = upToDateStandbys(previousSample.replication, replication, voters);
     const behind = standbySites.filter((name) => !upToDate.includes(name));
     const epoch = reading.value.term;
-    const isUnprotected = isUnprotectedNow();
     const key = `${epoch} ${behind.join()} ${isUnprotected}`;
     if (key === lastKey) return;
     lastKey = key;

@@ -13,8 +13,19 @@ test("the primary's site fails: another takes over, nothing is lost, and redunda
     event.event === "epoch-changed" && event.phase === "opened" ? [event.primary] : [],
   );
   assert.ok(primaries.length > 0 && primaries.at(-1) !== "paris", primaries.join(" "));
-  assert.deepEqual(
-    status.events.flatMap((event) => (event.event === "replicas-changed" ? [event.behind] : [])).at(-1),
-    [],
+  // A returning replica first catches up, and then reconnects with the account that acknowledges commits.
+  const reconnected = status.events.findLast(
+    (event) => event.event === "member-moved" && event.member === "paris" && event.action === "follow",
+  );
+  const caughtUp = status.events.find(
+    (event) => event.event === "replicas-changed" && event.keepingUp.includes("paris"),
+  );
+  const disconnected = status.events.findLast(
+    (event) => event.event === "log" && event.place === "paris" && /account is locked/.test(event.message),
+  );
+  assert.match(reconnected?.what, /^replicates from \w+$/);
+  assert.ok(
+    caughtUp?.atMs > (disconnected?.atMs ?? 0),
+    "redundancy was reported before the replica reconnected",
   );
 });
