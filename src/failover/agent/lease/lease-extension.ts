@@ -20,6 +20,7 @@ export async function withLeaseExtended<T>(context: ExtensionContext, action: ()
   }
 }
 
+/** As in ordinary renewals, an unanswered attempt does not delay the next one, which goes to another member of the store. */
 async function extendLease({
   storeClient,
   authors,
@@ -30,24 +31,32 @@ async function extendLease({
   const { site, holder, view, settings } = decisions.state();
   const { renewalMs, retryMs, ticketMs } = settings.timings;
   let lease = view?.lease ?? null;
-  let unansweredAttempts = 0;
-  while (!signal.aborted && holder.kind === "releasing" && lease?.value.epoch === holder.epoch) {
-    const { value, revision } = lease;
-    if (value.holder !== site || value.releasedTo !== null || decisions.state().distrustReason !== null)
-      return;
+  let next = { memberIndex: 0, atMs: clock.nowMs() };
+
+  async function attempt({ value, revision }: NonNullable<typeof lease>): Promise<void> {
+    const [{ memberIndex }, sentAtMs] = [next, clock.nowMs()];
+    next = { memberIndex: memberIndex + 1, atMs: sentAtMs + retryMs };
     const swap = stateSwap({
       compare: [{ key: "lease", revision }],
       write: { lease: { ...value, nonce: 0 } },
     });
-    const sentAtMs = clock.nowMs();
-    const outcome = await withTimeout(ticketMs, signal, (deadline) =>
-      storeClient.attempt(authors.renewals, `extend-${revision}`, swap, unansweredAttempts, deadline),
+    const response = renewalResponseOf(
+      await withTimeout(ticketMs, signal, (deadline) =>
+        storeClient.attempt(authors.renewals, `extend-${revision}`, swap, memberIndex, deadline),
+      ),
     );
-    const response = renewalResponseOf(outcome);
-    unansweredAttempts = response.kind === "unknown" ? unansweredAttempts + 1 : 0;
-    if (response.kind === "swapped") lease = { value, revision: response.revision };
-    else if (response.kind === "refused") lease = response.lease;
-    const intervalMs = response.kind === "swapped" ? renewalMs : retryMs;
-    await clock.sleep(Math.max(0, sentAtMs + intervalMs - clock.nowMs()), signal);
+    if (response.kind === "unknown" || lease?.revision !== revision) return;
+    const isRenewed = response.kind === "swapped";
+    lease = isRenewed ? { value, revision: response.revision } : response.lease;
+    next = { memberIndex, atMs: isRenewed ? sentAtMs + renewalMs : next.atMs };
   }
+
+  const attempts: Promise<void>[] = [];
+  while (!signal.aborted && holder.kind === "releasing" && lease?.value.epoch === holder.epoch) {
+    const { holder: leaseHolder, releasedTo } = lease.value;
+    if (leaseHolder !== site || releasedTo !== null || decisions.state().distrustReason !== null) break;
+    if (clock.nowMs() >= next.atMs) attempts.push(attempt(lease));
+    await clock.sleep(Math.max(0, next.atMs - clock.nowMs()), signal);
+  }
+  await Promise.all(attempts);
 }
