@@ -84,9 +84,9 @@ export const OPERATION_ERRORS = {
   SHUTDOWN_UNCONFIRMED: {
     exitCodes: [5],
     meaning:
-      "A switchover of a volume has finished, but the application is not known to have saved its state. It was killed after 10 s, exited with an error or ran under a start script that did not wait for it, or a site failed during the handover.",
+      "A switchover of a volume has finished, but the application is not known to have saved its state. It was killed after 10 s, exited with an error, left a process that could still write, or ran under a start command that did not wait for it and exit with 0, or a site failed during the handover.",
     remedy:
-      "Check the application's data, and member.log at the old primary. In a start script, run the application with exec.",
+      "Check the application's data, and member.log at the old primary. In a start script, run the application with exec. Drop privileges with setpriv, not with su or runuser.",
   },
   SWITCHOVER_INCOMPLETE: {
     exitCodes: [1],

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
+import { failoverProblems } from "../../storage/proof/failover-problems.ts";
+import { UNCLEAN_HANDOVER } from "../state-machine/workflows/unclean-handover.ts";
 import { failoverRecord, failoverUpdates, isEndedFailover } from "./failover-records.ts";
 
 const AT = "2027-01-01T03:00:00.000Z";
@@ -119,4 +121,18 @@ test("a switchover whose epoch may have lost writes fails the check for no loss"
       checks.filter(({ passed }) => !passed),
     ).length;
   assert.deepEqual([null, 0].map(failedChecks), [1, 0]);
+});
+
+test("an unclean handover is inconclusive, and does not clear the problem of an earlier failover", () => {
+  const codesAfter = (what: string) =>
+    failoverProblems({ hasZeroRpo: true } as never, [
+      ...recordsOf({ reallyLost: { transactions: 3, words: "" } }),
+      ...recordsOf({
+        kind: "switchover",
+        predictedLoss: { ms: 0, bytes: 0, words: "" },
+        steps: [{ step: "release", what, by: "paris" }],
+      }),
+    ]).map(({ code }) => code);
+  assert.deepEqual(codesAfter("handed over"), []);
+  assert.deepEqual(codesAfter(`handed over${UNCLEAN_HANDOVER}`), ["PROOF_FAILED", "PROOF_INCONCLUSIVE"]);
 });

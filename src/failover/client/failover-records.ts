@@ -10,6 +10,7 @@ import { hasUnknownLoss } from "../../storage/proof/failover-problems.ts";
 import { readProofs, writeProof } from "../../storage/proof/store.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import { AUTOMATIC_REQUESTER, isHandover } from "../state-machine/workflows/steps.ts";
+import { hasUncleanHandover, UNSAVED_STATE } from "../state-machine/workflows/unclean-handover.ts";
 
 const FAILOVER_KINDS = new Set(["takeover", "failover", "switchover", "failback", "forced-recovery"]);
 const OUTCOMES = {
@@ -48,12 +49,14 @@ export function failoverRecord(
     : ["failover", "takeover"].includes(kind) && entry.outcome === "done";
   const mayHaveLostWrites =
     isFailover && (predictedLoss === null ? by !== AUTOMATIC_REQUESTER : predictedLoss.ms !== 0);
+  const isUnclean = isFailover && hasUncleanHandover(entry.steps);
   const messages = [
     `${[from, to].filter((site) => site !== null).join(" to ") || "requested"}, by ${by}${why === null ? "" : `: ${why}`}`,
     ...(because === null ? [] : [because]),
     ...(mayHaveLostWrites && predictedLoss !== null && predictedLoss.words !== why
       ? [predictedLoss.words]
       : []),
+    ...(isUnclean ? [UNSAVED_STATE] : []),
   ];
   const record = proofRecord({
     type: "failover",
@@ -83,7 +86,7 @@ export function failoverRecord(
     },
     checks: [
       ...entry.steps.map(({ step }) => ({ name: step, passed: true })),
-      ...(hasZeroRpo && mayHaveLostWrites ? [{ name: NO_LOSS_CHECK, passed: false }] : []),
+      ...(isUnclean || (hasZeroRpo && mayHaveLostWrites) ? [{ name: NO_LOSS_CHECK, passed: false }] : []),
     ],
     evidence: epoch === null ? null : `epoch ${epoch}`,
   });

@@ -64,7 +64,7 @@ export async function requestAndFollowWorkflow(
         "SHUTDOWN_UNCONFIRMED",
         `the new primary serves, but ${UNSAVED_STATE}`,
         `site ${started.from ?? "of the old primary"}`,
-        "check the application's data; member.log at the old primary says whether it was killed, failed, or ran under a start script without exec",
+        "check the application's data; member.log at the old primary says why its shutdown is unconfirmed",
         5,
       );
     }

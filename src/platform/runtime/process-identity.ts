@@ -3,6 +3,7 @@
 // PIDs; from an inner namespace, an outer process looks dead. On systems other than Linux only the PID is checked, so a
 // reused PID looks alive.
 import { readdirSync, readFileSync } from "node:fs";
+import { constants } from "node:os";
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -110,15 +111,34 @@ export function isProcessRunning(identity: ProcessIdentity, platform = process.p
 }
 
 /** Scans /proc, because not every kernel has /proc/PID/task/TID/children. For Linux only. */
+const listProcesses = () =>
+  readdirSync("/proc").flatMap((entry) => {
+    const stat = /^\d+$/.test(entry) ? readProc(`/proc/${entry}/stat`) : null;
+    if (stat === null) return [];
+    const [, parent, , session] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    const identity = { pid: Number(entry), startTicks: startTicksOf(stat), boot: bootId() };
+    return { identity, parent: Number(parent), session: Number(session), hasExited: hasExited(stat) };
+  });
+
 export function descendantsOf(ancestor: number): ProcessIdentity[] {
-  const stats = readdirSync("/proc").flatMap((entry) =>
-    /^\d+$/.test(entry) ? (readProc(`/proc/${entry}/stat`) ?? []) : [],
-  );
-  const byParent = Map.groupBy(stats, (stat) => Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]));
+  const byParent = Map.groupBy(listProcesses(), ({ parent }) => parent);
   const below = (parent: number): ProcessIdentity[] =>
-    (byParent.get(parent) ?? []).flatMap((stat) => {
-      const pid = Number.parseInt(stat, 10);
-      return [{ pid, startTicks: startTicksOf(stat), boot: bootId() }, ...below(pid)];
-    });
+    (byParent.get(parent) ?? []).flatMap(({ identity }) => [identity, ...below(identity.pid)]);
   return below(ancestor);
+}
+
+/** The running members of `leader`'s session whose parent has exited. None if it leads no session. */
+export function orphansInSessionOf(leader: number): ProcessIdentity[] {
+  const members = listProcesses().filter(({ session }) => session === leader);
+  const pids = new Set(members.map(({ identity }) => identity.pid));
+  return members
+    .filter(({ identity, parent, hasExited }) => identity.pid !== leader && !pids.has(parent) && !hasExited)
+    .map(({ identity }) => identity);
+}
+
+/** Whether the process catches, blocks or ignores the signal, instead of dying of it. For Linux only. */
+export function handlesSignal(pid: number, signal: "SIGTERM" | "SIGINT"): boolean {
+  const bit = 1n << BigInt(constants.signals[signal] - 1);
+  const masks = readProc(`/proc/${pid}/status`)?.matchAll(/^Sig(?:Blk|Ign|Cgt):\s*(\w+)$/gm) ?? [];
+  return [...masks].some(([, mask]) => (BigInt(`0x${mask}`) & bit) !== 0n);
 }

@@ -5,8 +5,10 @@ import { formatPlural } from "../../core/text/quantities.ts";
 import { RETEST } from "./retests.ts";
 import type { ProofSubject } from "./subject.ts";
 
-const isCompletedSwitchover = ({ scope, result }: ProofRecord): boolean =>
-  result.outcome === "completed" && ["switchover", "failback"].includes(scope.subject ?? "");
+const isCompletedSwitchover = (record: ProofRecord): boolean =>
+  record.result.outcome === "completed" &&
+  ["switchover", "failback"].includes(record.scope.subject ?? "") &&
+  !hasUnknownLoss(record);
 
 function shortfallOf({ result }: ProofRecord, { hasZeroRpo }: ProofSubject): string | null {
   if (result.outcome === "failed") return "failed";

@@ -186,6 +186,19 @@ export async function mountImageFile(
   return { device, [Symbol.asyncDispose]: () => mounted.disposeAsync() };
 }
 
+/**
+ * Makes a mount read-only and flushes it. Returns why writes may be missing on the disk, or null. A lazy unmount would not tell,
+ * and does not flush while a file is open.
+ */
+export async function endWrites(mountPoint: string): Promise<string | null> {
+  const remounted = await runCommand(["mount", "-o", "remount,bind,ro", mountPoint]);
+  const synced = await runCommand(["sync", "--file-system", mountPoint]);
+  if (synced.code !== 0) return `the volume could not be flushed: ${synced.stderr.trim()}`;
+  return remounted.code === 0
+    ? null
+    : `another process may still have a file open for writing: ${remounted.stderr.trim().split("\n")[0]}`;
+}
+
 /** Unmounts what a killed process left mounted. `directory` is as in `VolumeMountTask`. */
 export async function detachVolume(directory: string, mountPoint: string): Promise<void> {
   const files = await exposedFiles(directory);

@@ -126,6 +126,7 @@ test("a command has succeeded only if it exited with 0 in the pod in which it wa
     ["exited 0\n", "earlier", "Unknown Interrupted"],
     ["exited 4\n", "pod", "Failed CommandFailed"],
     ["exited 124\n", "pod", "Unknown Interrupted"],
+    ["exited 5\noutlast: SHUTDOWN_UNCONFIRMED\n", "pod", "Unknown ShutdownUnconfirmed"],
     ["killed\n", "pod", "Unknown Interrupted"],
   ] as const)
     assert.equal(summary(await stepBackup(taskOf({}, running("Running", podUid), { stdout }))), expected);

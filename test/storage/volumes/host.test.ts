@@ -1,5 +1,6 @@
 // The volume host when the volume is full, its file system is read-only, or its disk hangs. Needs root and btrfs.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -7,7 +8,7 @@ import { test } from "node:test";
 import { done, orThrow } from "../../../src/core/outcome.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
-import { runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { runCommand, runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
 import { btrfsDiskObstacle, btrfsTopOf } from "../../../src/storage/volumes/asynchronous/disk.ts";
 import { serveAsyncReplica } from "../../../src/storage/volumes/asynchronous/replica.ts";
 import {
@@ -34,7 +35,7 @@ const context = () => ({
   cacheDirectory: defaultCacheDirectory(),
   clock,
   signal: AbortSignal.timeout(120_000),
-  log: () => undefined,
+  log: (_event: string): void => undefined,
 });
 const address = async () => ({ host: "127.0.0.1", port: await freePort() });
 
@@ -43,6 +44,8 @@ async function site(undo: AsyncDisposableStack, isAsynchronous: boolean, under =
   const directory = mkdtempSync(join(under, "outlast-volume-host-"));
   undo.defer(() => rmSync(directory, { recursive: true, force: true }));
   const [layout, around, secretFile] = [volumeMemberLayout(directory), context(), join(directory, "secret")];
+  const logged: string[] = [];
+  around.log = (event) => void logged.push(event);
   const facts = { name: "data", bytes: (isAsynchronous ? 256 : 64) * MIB };
   const mode = await loadVolumeMode(isAsynchronous);
   orThrow(
@@ -71,6 +74,7 @@ async function site(undo: AsyncDisposableStack, isAsynchronous: boolean, under =
   await start();
   return {
     ...layout,
+    logged,
     promote: async (epoch: number) =>
       orThrow(await callVolumeHost(directory, "begin", { epoch }, around.signal)),
     write: (name: string, ...more: string[]) =>
@@ -133,6 +137,33 @@ for (const isAsynchronous of [false, true]) {
     assert.notEqual((await write("refused", "count=1")).code, 0);
     await restartAfterExit();
     await promote(2);
+    assert.equal((await write("accepted", "count=1")).code, 0);
+  });
+
+  test(`${volume} is flushed in a handover, which is unclean if another process is still writing`, {
+    skip,
+  }, async () => {
+    await using undo = new AsyncDisposableStack();
+    const { mountPoint, replicaDirectory, promote, write, logged } = await site(undo, isAsynchronous);
+    await promote(1);
+    const file = join(mountPoint, "unsynced");
+    const writer = await startProcess(
+      ["sh", "-c", 'exec 3>"$0"; printf saved >&3; echo; exec sleep 600', file],
+      {
+        stdio: ["ignore", "pipe", "inherit"],
+      },
+    );
+    undo.defer(async () => void (await writer.stop()));
+    assert.ok(writer.process.stdout !== null);
+    await once(writer.process.stdout, "data");
+    const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
+    const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
+    await until("the writer is reported", WITHIN_MS, () => /open for writing/.test(logged.join()));
+    await callVolumeHost(directory, "follow", { sealed: true }, signal);
+    assert.equal((await handover).isClean, false);
+    await writer.stop();
+    await promote(2);
+    assert.equal((await runCommandOk(["cat", file])).stdout, "saved");
     assert.equal((await write("accepted", "count=1")).code, 0);
   });
 

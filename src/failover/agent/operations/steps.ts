@@ -16,6 +16,7 @@ import {
   incompleteRestartReason,
 } from "../../state-machine/operations/restart-rules.ts";
 import { bestSwitchoverTarget } from "../../state-machine/workflows/switchover-target.ts";
+import { hasUncleanHandover, UNSAVED_STATE } from "../../state-machine/workflows/unclean-handover.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -196,7 +197,11 @@ export function operationPerformers(
   async function trySwitchover(
     operation: RoutineOperation,
     to: string | undefined,
-  ): Promise<{ readonly failure: string | null; readonly wasRefused: boolean }> {
+  ): Promise<{
+    readonly failure: string | null;
+    readonly wasRefused: boolean;
+    readonly isUnclean?: boolean;
+  }> {
     const switchoverRequest = {
       kind: "switchover",
       by: operation.by,
@@ -217,6 +222,7 @@ export function operationPerformers(
     });
     if (startRefusal !== null) return { failure: startRefusal, wasRefused: false };
     let failure: string | null = null;
+    let isUnclean = false;
     const unfinished = await waitUntilClear(START_MS, async () => {
       const workflow = id === null ? undefined : await workflows.read(id);
       if (
@@ -225,11 +231,13 @@ export function operationPerformers(
       )
         return "the switchover has not finished; see 'outlast status'";
       failure = workflow?.endedBecause ?? null;
+      isUnclean = hasUncleanHandover(workflow?.proofs ?? []);
       return servingPrimary(decisions) === null ? "no site is the primary; see 'outlast status'" : null;
     });
     return {
       failure: unfinished ?? failure,
       wasRefused: failure !== null && servingPrimary(decisions) === site,
+      isUnclean,
     };
   }
 
@@ -258,9 +266,10 @@ export function operationPerformers(
       attempt.failure ??
       wrongPrimary ??
       (await waitUntilClear(APPLICATION_START_MS, () => applicationObstacle(primary)));
-    return reason === null
-      ? { what: `switched over to ${primary}` }
-      : { refused: `the switchover failed: ${reason}` };
+    if (reason !== null) return { refused: `the switchover failed: ${reason}` };
+    return attempt.isUnclean === true
+      ? { refused: `switched over to ${primary}, but ${UNSAVED_STATE}; check the application's data` }
+      : { what: `switched over to ${primary}` };
   };
 
   /** The readiness checks rewrite the password file, set the role's password and try the logins (readiness/readiness.ts). */

@@ -43,7 +43,7 @@ test("a standby that is due to be a voter keeps up only once it acknowledges com
 test("no standby is expected to vote if it is unpromotable, impaired, in the primary's region or asynchronous", () => {
   const regions = { paris: "west", orly: "west", frankfurt: "central", hanau: "central", london: "north" };
   const plan = { acknowledgements: 1, candidates: Object.keys(regions), regions };
-  const seals = { hanau: { value: { unpromotable: true } }, london: { value: { impaired: true } } };
+  const seals = { hanau: { value: { unpromotable: true } }, london: { value: { impaired: true } } } as never;
   assert.deepEqual(expectedVoters(plan, "paris", { seals }), ["frankfurt"]);
   assert.deepEqual(expectedVoters({ ...plan, acknowledgements: 0 }, "paris", { seals }), []);
 });

@@ -33,7 +33,7 @@ export const upToDateStandbys = (
 export function expectedVoters(
   plan: PlannedQuorum & { readonly candidates: readonly string[] },
   primary: string,
-  view: ClusterView | null,
+  view: Pick<ClusterView, "seals"> | null,
 ): string[] {
   if (plan.acknowledgements === 0) return [];
   const unimpaired = promotableSites(plan.candidates, view).filter((site) => !isImpaired(site, view));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WorkflowResponse } from "../../../core/api/agent-workflows.ts";
+import { UNCLEAN_HANDOVER } from "../../state-machine/workflows/unclean-handover.ts";
 import { switchOverOnStop } from "./switchover-on-stop.ts";
 
 const workflow = (ended: WorkflowResponse["ended"]): WorkflowResponse => ({
@@ -20,6 +21,7 @@ async function stop({
   doneAtMs = 500,
   votesUntilMs = 0,
   isUndone = false,
+  proofs = [] as WorkflowResponse["proofs"],
 }) {
   let [nowMs, requests] = [0, 0];
   const logged: string[] = [];
@@ -30,7 +32,7 @@ async function stop({
     decisions: { state: () => ({ view: { control: { value: { paused } } } }) },
     workflows: {
       begin: async () => ((requests += 1) <= refusals ? { refused: "no standby" } : workflow(null)),
-      read: async () => workflow(nowMs >= doneAtMs ? "done" : null),
+      read: async () => ({ ...workflow(nowMs >= doneAtMs ? "done" : null), proofs }),
     },
     clock: { nowMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) },
     log: { info: () => void logged.push("info"), warning: () => void logged.push("warning") },
@@ -47,6 +49,15 @@ test("only the primary switches over, and it waits for the end", async () => {
 test("with two sites, the agent stops only after the store's vote has moved, but not much later", async () => {
   assert.deepEqual(await stop({ votesUntilMs: 3_000 }), [1, 3_000, "info"]);
   assert.deepEqual(await stop({ votesUntilMs: Infinity }), [1, 20_500, "warning"]);
+});
+
+test("an application that may not have saved its state causes a warning", async () => {
+  assert.deepEqual(await stop({ proofs: [{ what: UNCLEAN_HANDOVER, by: "paris" }] }), [
+    1,
+    500,
+    "warning",
+    "info",
+  ]);
 });
 
 test("a paused workload is not switched over", async () => {

@@ -3,6 +3,7 @@
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
+import { hasUncleanHandover, UNSAVED_STATE } from "../../state-machine/workflows/unclean-handover.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 
 interface PauseView {
@@ -40,6 +41,7 @@ async function attempt(options: SwitchoverOnStopOptions, deadlineMs: number): Pr
     workflow = (await workflows.read(workflow.id)) ?? workflow;
   }
   if (workflow.ended !== "done") return workflow.endedBecause ?? workflow.ended;
+  if (hasUncleanHandover(workflow.proofs)) options.log.warning(UNSAVED_STATE);
   return options.isPrimary() ? "the target did not take over" : null;
 }
 

@@ -5,7 +5,7 @@
 //   primary ── follow, a newer epoch, restart ─► secondary   `live` becomes a snapshot that only this replica has
 //   primary ── handover ─► secondary                         `live` becomes a snapshot that is sent to the other sites
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { done, type Outcome } from "../../../core/outcome.ts";
+import { done, type Failure, type Outcome } from "../../../core/outcome.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { startSocketServer } from "../../../platform/protocols/tcp/listen.ts";
 import { pskClientOptions, pskServerOptions } from "../../../platform/protocols/tcp/tls-psk.ts";
@@ -72,6 +72,8 @@ export interface AsyncReplica extends AsyncDisposable {
   snapshotNow(): void;
   /** Takes snapshots in quick succession, because another site is about to take over. */
   speedUp(): void;
+  /** Returns why the final snapshot would be incomplete, or null. */
+  handoverObstacle(): Promise<Failure | null>;
   status(): AsyncReplicaStatus;
 }
 
@@ -167,13 +169,13 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     const base = current;
     const history = withEpoch(base.history, epoch);
     const ancestors = snapshots.filter((each) => isAncestorSnapshot(each, base) && each.name !== base.name);
-    await snapshotStore.createLive(base.name, history);
+    const creation = await snapshotStore.createLive(base.name, history);
     await disk.mountLive(mountPoint);
     const hello: AsyncHello = { name, bytes, epoch, site, copies: "moments" };
     const primary = startAsyncPrimary({
       snapshotStore,
       history,
-      snapshots: [...ancestors, base],
+      snapshots: creation === "moved" ? ancestors : [...ancestors, base],
       intervalMs: task.everyMs,
       async onSnapshotTaken() {
         unreadable = await snapshotStore.unreadable(); // the operator may have deleted some
@@ -364,6 +366,8 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
     sendFinalSnapshot,
     snapshotNow: () => primaryState?.primary.snapshotNow(),
     speedUp: () => primaryState?.primary.speedUp(),
+    handoverObstacle: async () =>
+      primaryState === null ? null : ((await snapshotStore.incompleteLive())?.failure ?? null),
     status,
     async [Symbol.asyncDispose]() {
       // A file system that has become read-only must still be released.

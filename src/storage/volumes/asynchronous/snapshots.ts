@@ -2,7 +2,7 @@
 // its own metadata, so the two are replicated atomically.
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
-import { definiteError } from "../../../core/outcome.ts";
+import { definiteError, type OutlastError } from "../../../core/outcome.ts";
 import { listDirectory, fileSize } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
@@ -10,7 +10,7 @@ import { FULL_BYTES } from "../full-volume.ts";
 import type { ReplicaHistory } from "../synchronous/metadata.ts";
 import { type BtrfsDisk, CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "./disk.ts";
 import { type VolumeSnapshot, nextSnapshotName } from "./ancestry.ts";
-import { refuseNestedSubvolumes } from "../shipping/nested-data.ts";
+import { nestedSubvolumeError, refuseNestedSubvolumes } from "../shipping/nested-data.ts";
 import { deleteSnapshots, discardPartialSnapshots, syncSnapshots } from "../shipping/partial-snapshots.ts";
 import { freeDeletedSpace, isDiskNearlyFull, isFull, reservedSpaceOn } from "./reserve.ts";
 import { spareRecordsOn } from "./spare-records.ts";
@@ -34,6 +34,8 @@ export interface VolumeSnapshots {
   divergent(): Promise<readonly string[]>;
   /** Throws NESTED_SUBVOLUME if a snapshot of `live` would be incomplete. */
   requireCompleteLive(): Promise<void>;
+  /** Returns what `requireCompleteLive` would throw. */
+  incompleteLive(): Promise<OutlastError | null>;
   /** Takes an atomic snapshot of `live`, which will replace the one named `previous`. `signal` only ends the search for space on a full disk. */
   take(
     history: ReplicaHistory,
@@ -46,8 +48,11 @@ export interface VolumeSnapshots {
    * the snapshot's name. It is called first, so that no crash leaves the latest writes under an unknown name.
    */
   sealLive(ledEpoch: number, wallTime: string, persistName: (name: string) => Promise<void>): Promise<void>;
-  /** Creates `live` from the named snapshot, or empty if `name` is null. */
-  createLive(name: string | null, history: ReplicaHistory): Promise<void>;
+  /**
+   * Creates `live` from the named snapshot, or empty if `name` is null. A sealed `live` can contain subvolumes, which a clone would
+   * show as empty directories. Such a snapshot is moved, and so ceases to exist.
+   */
+  createLive(name: string | null, history: ReplicaHistory): Promise<"cloned" | "moved">;
   delete(names: readonly string[]): Promise<void>;
   /** Wakes the kernel thread that frees the space of deleted snapshots, which otherwise runs every 30 s. */
   freeDeleted(): Promise<void>;
@@ -123,6 +128,7 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
     unreadable: async () => (await namesWith(UNREADABLE_PREFIX)).map(pathOf),
     divergent: async () => (await namesWith(DIVERGED_PREFIX)).map(pathOf),
     requireCompleteLive,
+    incompleteLive: () => nestedSubvolumeError(pathOf(LIVE_SUBVOLUME), btrfs, NEVER_ABORTED),
     async take(history, wallTime, previous, signal) {
       await requireCompleteLive();
       await writeLiveRecord(history).catch(async (cause: unknown) => {
@@ -153,11 +159,17 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
       await syncSnapshots(location, NEVER_ABORTED);
     },
     async createLive(name, history) {
-      await (name === null
-        ? subvolume("create", pathOf(LIVE_SUBVOLUME))
-        : subvolume("snapshot", pathOf(name), pathOf(LIVE_SUBVOLUME)));
+      const live = pathOf(LIVE_SUBVOLUME);
+      const isMoved =
+        name !== null && (await nestedSubvolumeError(pathOf(name), btrfs, NEVER_ABORTED)) !== null;
+      if (isMoved) {
+        // In this order, `sealLive` undoes whatever a crash leaves.
+        await rename(pathOf(name), live);
+        await runCommandOk([btrfs, "property", "set", "-ts", live, "ro", "false"]);
+      } else await (name === null ? subvolume("create", live) : subvolume("snapshot", pathOf(name), live));
       await reserve.withFallback(() => writeLiveRecord(history));
       await reserve.create();
+      return isMoved ? "moved" : "cloned";
     },
     delete: deleteNamed,
     isDiskNearlyFull: () => isDiskNearlyFull(topMount),

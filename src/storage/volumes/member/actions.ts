@@ -211,10 +211,12 @@ export function attachVolumeMember(
         return done({ what: "shut down cleanly", timeline: 0, position: 0 });
       case "mark":
         return await proof("the peer has all writes", signal);
-      case "checkpoint":
-        // A switchover follows, and this engine has no drain that would speed up replication.
-        if (engine.drain === undefined) await callVolumeHost(directory, "hurry", {}, signal);
-        return await checkpoint(action, signal);
+      case "checkpoint": {
+        // A switchover follows. This is the last step at which it can be refused without an outage.
+        const failure =
+          volume.everyMs === undefined ? null : await callVolumeHost(directory, "hurry", {}, signal);
+        return failure === null ? await checkpoint(action, signal) : { kind: "failed", failure };
+      }
       case "keep":
         return await engine.perform(action, signal);
       case "restore":

@@ -85,6 +85,7 @@ export const asynchronousVolumeMode: VolumeMode = {
         await runCommandOk(["sync", "--file-system", mountPoint]);
       },
       speedUp: () => replica.speedUp(),
+      handoverObstacle: replica.handoverObstacle,
       status: () => replica.status(),
       [Symbol.asyncDispose]: () => replica[Symbol.asyncDispose](),
     };

@@ -1,7 +1,7 @@
 // The API through which the agent calls the volume host, the process that serves the site's replica and runs the engine
 // on it.
 import { join } from "node:path";
-import type { Outcome } from "../../../core/outcome.ts";
+import type { Failure, Outcome } from "../../../core/outcome.ts";
 import type { SyncStandbyConfig } from "../../../engines/contracts/engine.ts";
 import {
   type RpcHandlers,
@@ -76,8 +76,8 @@ export interface VolumeHostMethods {
   follow: { input: { sealed: boolean }; output: null };
   /** Flushes all writes to the local disk. */
   sync: { input: Record<string, never>; output: null };
-  /** Speeds up replication, because another site is about to take over. */
-  hurry: { input: Record<string, never>; output: null };
+  /** Speeds up replication, because another site is about to take over. Returns why that site would lack data, or null. */
+  hurry: { input: Record<string, never>; output: Failure | null };
   /**
    * Shuts the engine down, sends the volume's final state to the other sites, and demotes the replica.
    * `follow` and `end` cut it short.

@@ -23,6 +23,7 @@ import {
 } from "../../../platform/runtime/process-identity.ts";
 import { type ManagedProcess, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { endWrites } from "../mount.ts";
 import { beginShutdown, type EngineShutdown } from "./engine-shutdown.ts";
 import {
   HANDOVER_SEND_MS,
@@ -177,16 +178,22 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
       }
       const hasSucceeded = await engine.ended;
       if (!hasSucceeded)
-        log("the application failed while it shut down, or its start script exited before it");
+        log(
+          "the application failed while it shut down, or its start command did not wait for it and exit with 0",
+        );
+      const flushed = endWrites(volumeMemberLayout(memberDirectory).mountPoint).then((problem) => {
+        if (problem !== null) log(problem);
+        return problem === null;
+      });
       const position = await withTimeout(HANDOVER_SEND_MS, cancel, (bounded) =>
         whileConnected(target, bounded, async (watched) =>
-          (await unmount(engine, HANDOVER_SEND_MS, watched))
+          (await unmount({ ...engine, ended: flushed }, HANDOVER_SEND_MS, watched))
             ? await replica.sendFinalState(target, watched)
             : null,
         ),
       );
       if (position === null) log(`the volume could not be flushed to ${target} in time`);
-      return { position, isClean: hasSucceeded && position !== null };
+      return { position, isClean: hasSucceeded && position !== null && (await flushed) };
     } finally {
       await replica.demote(true);
     }
@@ -265,7 +272,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     },
     async hurry() {
       replica.speedUp();
-      return null;
+      return (await replica.handoverObstacle?.()) ?? null;
     },
     handOver({ target }) {
       const cancel = handover.signal;

@@ -1,6 +1,6 @@
 // The interface that separates synchronous from asynchronous volumes. All other code for a member on a volume is
 // shared.
-import type { Outcome, OutlastError } from "../../../core/outcome.ts";
+import type { Failure, Outcome, OutlastError } from "../../../core/outcome.ts";
 import type { SyncStandbyConfig, ActionProof, LaunchSpec } from "../../../engines/contracts/engine.ts";
 import type { SystemToolName } from "../../../platform/provisioning/system-tools.ts";
 import type { VolumeIdentity } from "../replica-directory.ts";
@@ -52,6 +52,8 @@ export interface HostedReplica extends AsyncDisposable {
   sync(): Promise<void>;
   /** Speeds up replication, because another site is about to take over. */
   speedUp(): void;
+  /** Returns why the final state would be incomplete, or null. */
+  handoverObstacle?(): Promise<Failure | null>;
   status(): VolumeReplicaStatus;
 }
 

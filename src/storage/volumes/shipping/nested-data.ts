@@ -1,6 +1,7 @@
 // Refuses to ship a volume with data that its snapshots would silently leave out: nested btrfs subvolumes and mounted file systems.
 import { basename, dirname } from "node:path";
 import * as z from "zod";
+import type { OutlastError } from "../../../core/outcome.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { shippingError } from "./contract.ts";
 
@@ -43,21 +44,31 @@ export function refuseMountsBelow(
   );
 }
 
+/** Returns NESTED_SUBVOLUME, or null if a snapshot would be complete. */
+export async function nestedSubvolumeError(
+  subvolume: string,
+  btrfs: string,
+  signal: AbortSignal,
+): Promise<OutlastError | null> {
+  const { stdout } = await runCommandOk([btrfs, "subvolume", "list", "-o", subvolume], { signal });
+  const nested = [...stdout.matchAll(/^ID \d+ .*? path (.*)$/gm)]
+    .map(([, path = ""]) => path)
+    .filter((path) => basename(dirname(path)) !== SNAPSHOTS_DIRECTORY);
+  if (nested.length === 0) return null;
+  return shippingError(
+    "NESTED_SUBVOLUME",
+    `btrfs snapshots are not recursive and would leave out the nested subvolume${nested.length > 1 ? "s" : ""} ${nested.join(", ")}`,
+    subvolume,
+    "replace it with a plain directory ('cp -a --reflink' copies at no cost), or move it out and ship it separately",
+  );
+}
+
 /** Throws NESTED_SUBVOLUME. */
 export async function refuseNestedSubvolumes(
   subvolume: string,
   btrfs: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const { stdout } = await runCommandOk([btrfs, "subvolume", "list", "-o", subvolume], { signal });
-  const nested = [...stdout.matchAll(/^ID \d+ .*? path (.*)$/gm)]
-    .map(([, path = ""]) => path)
-    .filter((path) => basename(dirname(path)) !== SNAPSHOTS_DIRECTORY);
-  if (nested.length === 0) return;
-  throw shippingError(
-    "NESTED_SUBVOLUME",
-    `btrfs snapshots are not recursive and would leave out the nested subvolume${nested.length > 1 ? "s" : ""} ${nested.join(", ")}`,
-    subvolume,
-    "replace it with a plain directory ('cp -a --reflink' copies at no cost), or move it out and ship it separately",
-  );
+  const error = await nestedSubvolumeError(subvolume, btrfs, signal);
+  if (error !== null) throw error;
 }

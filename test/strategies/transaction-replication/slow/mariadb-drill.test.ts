@@ -23,9 +23,9 @@ test("the primary's site fails: another takes over, nothing is lost, and redunda
   const disconnected = status.events.findLast(
     (event) => event.event === "log" && event.place === "paris" && /account is locked/.test(event.message),
   );
-  assert.match(reconnected?.what, /^replicates from \w+$/);
+  assert.match(reconnected?.event === "member-moved" ? reconnected.what : "", /^replicates from \w+$/);
   assert.ok(
-    caughtUp?.atMs > (disconnected?.atMs ?? 0),
+    (caughtUp?.atMs ?? 0) > (disconnected?.atMs ?? 0),
     "redundancy was reported before the replica reconnected",
   );
 });

@@ -1,6 +1,7 @@
 // Carries out switchovers and backups by running `outlast` in the site's pod, which has the tunnel, the agent's token
 // and the repository's keys. The operator itself needs none of them.
 import * as z from "zod";
+import type { ErrorCode } from "../../../../core/errors/catalogue.ts";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../../../platform/runtime/directories.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
@@ -146,6 +147,8 @@ function exitProgress(state: ExitedState, command: PodCommand): RequestProgress 
   const { verb, failureCodes, checkAdvice } = command;
   if (code === 0) return { ...progress("Succeeded", "Succeeded", `outlast ${verb} succeeded`), output };
   const message = exitMessage(state, command);
+  if (output.includes("SHUTDOWN_UNCONFIRMED" satisfies ErrorCode))
+    return { ...progress("Unknown", "ShutdownUnconfirmed", message), output };
   return failureCodes.includes(code)
     ? { ...progress("Failed", "CommandFailed", message), output }
     : { ...progress("Unknown", "Interrupted", `${message}. ${checkAdvice}`), output };
