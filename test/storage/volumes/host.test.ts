@@ -153,7 +153,7 @@ for (const isAsynchronous of [false, true]) {
         stdio: ["ignore", "pipe", "inherit"],
       },
     );
-    undo.defer(async () => void (await writer.stop()));
+    undo.defer(() => writer.stop());
     assert.ok(writer.process.stdout !== null);
     await once(writer.process.stdout, "data");
     const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
