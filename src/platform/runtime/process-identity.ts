@@ -136,9 +136,9 @@ export function orphansInSessionOf(leader: number): ProcessIdentity[] {
     .map(({ identity }) => identity);
 }
 
-/** Whether the process catches, blocks or ignores the signal, instead of dying of it. For Linux only. */
+/** Whether the process catches the signal, or blocks it in order to wait for it. For Linux only. */
 export function handlesSignal(pid: number, signal: "SIGTERM" | "SIGINT"): boolean {
   const bit = 1n << BigInt(constants.signals[signal] - 1);
-  const masks = readProc(`/proc/${pid}/status`)?.matchAll(/^Sig(?:Blk|Ign|Cgt):\s*(\w+)$/gm) ?? [];
+  const masks = readProc(`/proc/${pid}/status`)?.matchAll(/^Sig(?:Blk|Cgt):\s*(\w+)$/gm) ?? [];
   return [...masks].some(([, mask]) => (BigInt(`0x${mask}`) & bit) !== 0n);
 }

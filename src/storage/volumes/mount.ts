@@ -44,6 +44,8 @@ export interface AttachedVolume extends AsyncDisposable {
   hasAborted(): Promise<boolean>;
   /** The errors that the file system has recorded since its last check. */
   errorCount(): Promise<number>;
+  /** Throws if a write has failed. An unmount does not tell, and does not flush while a file is open. */
+  flush(): Promise<unknown>;
 }
 
 /** Returns the reason why this host cannot mount a volume; null if no requirement is known to be missing. */
@@ -119,6 +121,7 @@ export async function attachVolume(task: VolumeMountTask): Promise<AttachedVolum
     return {
       device,
       lost: fuse.exited.then(() => undefined),
+      flush: () => runCommandOk(["sync", "--file-system", mountPoint]),
       errorCount: () => ext4ErrorCount(device),
       hasAborted: () => hasExt4Aborted(device),
       [Symbol.asyncDispose]: () => attached.disposeAsync(),
@@ -184,19 +187,6 @@ export async function mountImageFile(
   needsDetach = (await runCommand(["losetup", "--detach", device])).code !== 0;
   const mounted = cleanup.move();
   return { device, [Symbol.asyncDispose]: () => mounted.disposeAsync() };
-}
-
-/**
- * Makes a mount read-only and flushes it. Returns why writes may be missing on the disk, or null. A lazy unmount would not tell,
- * and does not flush while a file is open.
- */
-export async function endWrites(mountPoint: string): Promise<string | null> {
-  const remounted = await runCommand(["mount", "-o", "remount,bind,ro", mountPoint]);
-  const synced = await runCommand(["sync", "--file-system", mountPoint]);
-  if (synced.code !== 0) return `the volume could not be flushed: ${synced.stderr.trim()}`;
-  return remounted.code === 0
-    ? null
-    : `another process may still have a file open for writing: ${remounted.stderr.trim().split("\n")[0]}`;
 }
 
 /** Unmounts what a killed process left mounted. `directory` is as in `VolumeMountTask`. */

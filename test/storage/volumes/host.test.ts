@@ -40,7 +40,12 @@ const context = () => ({
 const address = async () => ({ host: "127.0.0.1", port: await freePort() });
 
 /** Files on the volume are written by other processes, because this one serves the disk. */
-async function site(undo: AsyncDisposableStack, isAsynchronous: boolean, under = tmpdir()) {
+async function site(
+  undo: AsyncDisposableStack,
+  isAsynchronous: boolean,
+  under = tmpdir(),
+  argv = ["sleep", "600"],
+) {
   const directory = mkdtempSync(join(under, "outlast-volume-host-"));
   undo.defer(() => rmSync(directory, { recursive: true, force: true }));
   const [layout, around, secretFile] = [volumeMemberLayout(directory), context(), join(directory, "secret")];
@@ -65,7 +70,7 @@ async function site(undo: AsyncDisposableStack, isAsynchronous: boolean, under =
         other: await address(),
         ...(isAsynchronous ? { copies: { everyMs: 60_000, site: "paris", others: [] } } : {}),
         secretFile,
-        engine: { argv: ["sleep", "600"], env: {} },
+        engine: { argv, env: {} },
       },
       around,
     );
@@ -140,32 +145,33 @@ for (const isAsynchronous of [false, true]) {
     assert.equal((await write("accepted", "count=1")).code, 0);
   });
 
-  test(`${volume} is flushed in a handover, which is unclean if another process is still writing`, {
-    skip,
-  }, async () => {
-    await using undo = new AsyncDisposableStack();
-    const { mountPoint, replicaDirectory, promote, write, logged } = await site(undo, isAsynchronous);
-    await promote(1);
-    const file = join(mountPoint, "unsynced");
-    const writer = await startProcess(
-      ["sh", "-c", 'exec 3>"$0"; printf saved >&3; echo; exec sleep 600', file],
-      {
-        stdio: ["ignore", "pipe", "inherit"],
-      },
-    );
-    undo.defer(() => writer.stop());
-    assert.ok(writer.process.stdout !== null);
-    await once(writer.process.stdout, "data");
-    const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
-    const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
-    await until("the writer is reported", WITHIN_MS, () => /open for writing/.test(logged.join()));
-    await callVolumeHost(directory, "follow", { sealed: true }, signal);
-    assert.equal((await handover).isClean, false);
-    await writer.stop();
-    await promote(2);
-    assert.equal((await runCommandOk(["cat", file])).stdout, "saved");
-    assert.equal((await write("accepted", "count=1")).code, 0);
-  });
+  for (const wrapper of [[], ["unshare", "--mount"]])
+    test(`${volume} is flushed in a handover, which is unclean if another process is still writing${wrapper.length > 0 ? " in another mount namespace" : ""}`, {
+      skip,
+    }, async () => {
+      await using undo = new AsyncDisposableStack();
+      const { mountPoint, replicaDirectory, promote, write, logged } = await site(undo, isAsynchronous);
+      await promote(1);
+      const file = join(mountPoint, "unsynced");
+      const writer = await startProcess(
+        [...wrapper, "sh", "-c", 'exec 3>"$0"; printf saved >&3; echo; exec sleep 600', file],
+        {
+          stdio: ["ignore", "pipe", "inherit"],
+        },
+      );
+      undo.defer(() => writer.stop());
+      assert.ok(writer.process.stdout !== null);
+      await once(writer.process.stdout, "data");
+      const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
+      const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
+      await until("the writer is reported", WITHIN_MS, () => /open for writing/.test(logged.join()));
+      await callVolumeHost(directory, "follow", { sealed: true }, signal);
+      assert.equal((await handover).isClean, false);
+      await writer.stop();
+      await promote(2);
+      assert.equal((await runCommandOk(["cat", file])).stdout, "saved");
+      assert.equal((await write("accepted", "count=1")).code, 0);
+    });
 
   test(`${volume} keeps its synced files and accepts writes after its host's disk failed`, {
     skip,
@@ -259,6 +265,28 @@ test("a failover does not wait for a handover whose target is unreachable", { sk
   assert.ok(((await handover).position ?? 0) > 0);
   await promote(2);
   assert.ok(existsSync(join(mountPoint, "unsent")));
+});
+
+test("a process that the application leaves behind does not keep its state from being sent", {
+  skip,
+}, async () => {
+  await using undo = new AsyncDisposableStack();
+  const ready = join(tmpdir(), `outlast-leftover-${process.pid}`);
+  undo.defer(() => rmSync(ready, { force: true }));
+  const script = `trap 'exit 0' TERM; (trap '' TERM; touch "$0"; exec sleep 600) & wait`;
+  const { replicaDirectory, promote } = await site(undo, true, tmpdir(), ["sh", "-c", script, ready]);
+  await promote(1);
+  await until("the application runs", WITHIN_MS, () => existsSync(ready));
+  const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
+  const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
+  await until(
+    "the final snapshot is taken",
+    WITHIN_MS,
+    () => !existsSync(join(btrfsTopOf(replicaDirectory), "live")),
+  );
+  await callVolumeHost(directory, "follow", { sealed: true }, signal);
+  const { position, isClean } = await handover;
+  assert.deepEqual([position !== null, isClean], [true, false]);
 });
 
 test("an asynchronous replica whose image was deleted is a blocking problem", { skip }, async () => {

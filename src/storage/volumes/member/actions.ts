@@ -215,7 +215,8 @@ export function attachVolumeMember(
         // A switchover follows. This is the last step at which it can be refused without an outage.
         const failure =
           volume.everyMs === undefined ? null : await callVolumeHost(directory, "hurry", {}, signal);
-        return failure === null ? await checkpoint(action, signal) : { kind: "failed", failure };
+        if (failure === null) return await checkpoint(action, signal);
+        return { kind: "failed", failure: { ...failure, what: `${failure.what}; ${failure.next}` } };
       }
       case "keep":
         return await engine.perform(action, signal);

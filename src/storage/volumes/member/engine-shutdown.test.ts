@@ -71,3 +71,8 @@ test("a server whose parent exited earlier gets the signal", async () => {
   const { ended, output } = await shutDown('(sh -c "$0" &); exec sleep 600', server("echo saved; exit"));
   assert.deepEqual([await ended, await output], [false, "saved\n"]);
 });
+
+test("a helper that ignores the signal and exits after its parent does not matter", async () => {
+  const helper = `trap '' TERM; echo ready; while kill -0 $PPID; do sleep 0.05; done`;
+  assert.equal(await (await shutDown(`trap 'exit 0' TERM; sh -c "$0" & wait`, helper)).ended, true);
+});

@@ -14,6 +14,7 @@ type StopSignal = "SIGTERM" | "SIGINT";
 export interface EngineShutdown {
   /** Resolves once all the processes have exited, with whether they are known to have succeeded. */
   readonly ended: Promise<boolean>;
+  hasChildExited(): boolean;
   kill(): void;
 }
 
@@ -58,6 +59,7 @@ export function beginShutdown(
       if (isOutlasted || latecomers.length > 0) return false;
       return exit.code === 0 || (handlers.length === 0 && isExitBySignal(exit, stopSignal));
     }),
+    hasChildExited,
     kill() {
       const below = hasChildExited() ? [] : descendantsOf(child.pid);
       descendants = [...below, ...withDescendants([...survivors(), ...orphans()])];

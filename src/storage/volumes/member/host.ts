@@ -23,7 +23,8 @@ import {
 } from "../../../platform/runtime/process-identity.ts";
 import { type ManagedProcess, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import { endWrites } from "../mount.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { endWrites } from "./other-writers.ts";
 import { beginShutdown, type EngineShutdown } from "./engine-shutdown.ts";
 import {
   HANDOVER_SEND_MS,
@@ -165,35 +166,50 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     }
   }
 
+  /** Returns why the volume may lack what the stopped engine was to save, or null. */
+  async function finishWrites({ ended, mount }: StoppingEngine): Promise<string | null> {
+    const hasSucceeded = await ended;
+    try {
+      const writer = await endWrites(volumeMemberLayout(memberDirectory).mountPoint).finally(() =>
+        mount.flush?.(),
+      );
+      return hasSucceeded
+        ? writer
+        : "the application failed while it shut down, or its start command did not wait for all its processes and exit with 0";
+    } catch (cause) {
+      return `the volume could not be checked and flushed: ${errorMessage(cause)}`;
+    }
+  }
+
   async function handOver(target: string, cancel: AbortSignal): Promise<HandoverResult> {
     const engine = signalEngine();
     if (engine === null) return FAILED_HANDOVER;
     try {
-      if (!(await endsInTime(engine.ended, HANDOVER_STOP_MS, cancel))) {
+      const isInTime = await endsInTime(engine.ended, HANDOVER_STOP_MS, cancel);
+      if (!isInTime && !engine.hasChildExited()) {
         log("the application did not shut down in time and is killed");
         engine.kill();
         // It may not have saved its state. If the target had a final snapshot, no loss would be reported.
         await unmount(engine);
         return FAILED_HANDOVER;
       }
-      const hasSucceeded = await engine.ended;
-      if (!hasSucceeded)
-        log(
-          "the application failed while it shut down, or its start command did not wait for it and exit with 0",
-        );
-      const flushed = endWrites(volumeMemberLayout(memberDirectory).mountPoint).then((problem) => {
+      if (!isInTime) {
+        log("processes that the application left behind did not exit in time and are killed");
+        engine.kill();
+      }
+      const finished = finishWrites(engine).then((problem) => {
         if (problem !== null) log(problem);
         return problem === null;
       });
       const position = await withTimeout(HANDOVER_SEND_MS, cancel, (bounded) =>
         whileConnected(target, bounded, async (watched) =>
-          (await unmount({ ...engine, ended: flushed }, HANDOVER_SEND_MS, watched))
+          (await unmount({ ...engine, ended: finished }, HANDOVER_SEND_MS, watched))
             ? await replica.sendFinalState(target, watched)
             : null,
         ),
       );
       if (position === null) log(`the volume could not be flushed to ${target} in time`);
-      return { position, isClean: hasSucceeded && position !== null && (await flushed) };
+      return { position, isClean: isInTime && position !== null && (await finished) };
     } finally {
       await replica.demote(true);
     }

@@ -62,6 +62,8 @@ export interface MountedVolume extends AsyncDisposable {
   readonly lost: Promise<void>;
   /** The errors that the file system has recorded since its last check. Absent if it does not count them. */
   errorCount?(): Promise<number>;
+  /** Throws if a write has failed. Absent if `sendFinalState` flushes. */
+  flush?(): Promise<unknown>;
   /** Whether the file system has stopped accepting writes after an error, although it is mounted read-write. */
   hasAborted(): Promise<boolean>;
 }

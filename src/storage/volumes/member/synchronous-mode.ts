@@ -69,7 +69,7 @@ export const synchronousVolumeMode: VolumeMode = {
       requireAcknowledgement: ({ count }) => replica.setDegradedPolicy(count === 0 ? "always" : "never"),
       demote: (sealed) => replica.demote(sealed),
       async sendFinalState() {
-        // Unmounting has flushed everything to a connected peer.
+        // The last flush has reached a connected peer.
         const { role, link, life: history } = replica.status();
         return role === "leads" && link === "whole" ? history.position : null;
       },
