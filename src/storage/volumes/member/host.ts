@@ -7,8 +7,7 @@
 // The process also exits if the volume's file system becomes read-only, because only a new mount ends that.
 import { join } from "node:path";
 import { done, type Outcome, OutlastError } from "../../../core/outcome.ts";
-import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
-import { FAILED_HANDOVER, type HandoverResult } from "../../../engines/contracts/replication.ts";
+import { FAILED_HANDOVER } from "../../../engines/contracts/replication.ts";
 import type { SyncStandbyConfig } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -22,17 +21,9 @@ import {
   isProcessRunning,
 } from "../../../platform/runtime/process-identity.ts";
 import { type ManagedProcess, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
-import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { endWrites } from "./other-writers.ts";
-import { beginShutdown, type EngineShutdown } from "./engine-shutdown.ts";
-import {
-  HANDOVER_SEND_MS,
-  HANDOVER_STOP_MS,
-  serveVolumeHostApi,
-  type VolumePromotion,
-  hostStatusMessage,
-} from "./host-api.ts";
+import { beginShutdown } from "./engine-shutdown.ts";
+import { type StoppingEngine, volumeHandover } from "./handover.ts";
+import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
 import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
@@ -50,20 +41,13 @@ interface RunningEngine {
   readonly isServing: boolean;
 }
 
-interface StoppingEngine extends EngineShutdown {
-  readonly mount: MountedVolume;
-}
-
 const NO_ACKNOWLEDGEMENT: SyncStandbyConfig = { count: 0, members: [] };
 const POLL_MS = 50;
 const FILE_SYSTEM_POLL_MS = 1_000;
-/** An engine that is waiting for a failed peer cannot shut down, so after this long its disk returns errors. */
-const CLEAN_STOP_MS = 2_000;
-const TARGET_LOST_MS = 3_000;
 
 export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostContext): Promise<VolumeHost> {
   const { folder: memberDirectory } = task;
-  const { clock, signal, log } = context;
+  const { clock, signal } = context;
   const mode = await loadVolumeMode(task.copies !== undefined);
   const engineFile = join(memberDirectory, "engine.process");
   await killOrphanedEngine(engineFile, clock, signal);
@@ -79,6 +63,12 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   const fileSystemStatus = () => (space === null ? {} : { space, fileSystemErrors });
   const closing = new AbortController();
   let handover = new AbortController();
+  const { unmount, handOver } = volumeHandover(
+    replica,
+    volumeMemberLayout(memberDirectory).mountPoint,
+    closing.signal,
+    context,
+  );
 
   /** Reads only what the kernel has in memory, so it works while flushes are waiting for the peer. */
   async function checkFileSystem(): Promise<void> {
@@ -110,109 +100,9 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     return { ...beginShutdown(child, task.engine.stopSignal ?? "SIGTERM", clock), mount };
   }
 
-  /** Returns whether `work` succeeds within `limitMs`. After `cancel`, it has only as long as in any other stop. */
-  async function endsInTime(work: Promise<unknown>, limitMs: number, cancel: AbortSignal): Promise<boolean> {
-    const ended = new AbortController();
-    work.then(() => ended.abort(), reportedElsewhere);
-    await clock.sleep(limitMs - CLEAN_STOP_MS, AbortSignal.any([ended.signal, cancel]));
-    await clock.sleep(CLEAN_STOP_MS, ended.signal);
-    return ended.signal.aborted;
-  }
-
-  /** Unmounts the volume once the engine has exited. If that takes too long, kills it, demotes the replica and returns false. */
-  async function unmount(
-    engine: StoppingEngine,
-    limitMs = CLEAN_STOP_MS,
-    cancel = closing.signal,
-  ): Promise<boolean> {
-    const unmounting = engine.ended.then(() => engine.mount[Symbol.asyncDispose]());
-    const isInTime = await endsInTime(unmounting, limitMs, cancel);
-    try {
-      if (!isInTime) {
-        engine.kill();
-        await replica.demote(true);
-      }
-    } finally {
-      await unmounting;
-    }
-    return isInTime;
-  }
-
   async function stopEngine(): Promise<void> {
     const engine = signalEngine();
     if (engine !== null) await unmount(engine);
-  }
-
-  /** Runs `send` with a signal that also aborts once `target` has been disconnected for a while, so that clients do not wait for it in vain. */
-  async function whileConnected<T>(
-    target: string,
-    signal: AbortSignal,
-    send: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const stop = new AbortController();
-    const watched = AbortSignal.any([signal, stop.signal]);
-    const watching = (async () => {
-      for (let seenAtMs = clock.nowMs(); !watched.aborted; await clock.sleep(POLL_MS, watched)) {
-        const { link, disconnected = [] } = replica.status();
-        if (link !== "away" && !disconnected.includes(target)) seenAtMs = clock.nowMs();
-        else if (clock.nowMs() - seenAtMs > TARGET_LOST_MS) stop.abort();
-      }
-    })();
-    try {
-      return await send(watched);
-    } finally {
-      stop.abort();
-      await watching;
-    }
-  }
-
-  /** Returns why the volume may lack what the stopped engine was to save, or null. */
-  async function finishWrites({ ended, mount }: StoppingEngine): Promise<string | null> {
-    const hasSucceeded = await ended;
-    try {
-      const writer = await endWrites(volumeMemberLayout(memberDirectory).mountPoint).finally(() =>
-        mount.flush?.(),
-      );
-      return hasSucceeded
-        ? writer
-        : "the application failed while it shut down, or its start command did not wait for all its processes and exit with 0";
-    } catch (cause) {
-      return `the volume could not be checked and flushed: ${errorMessage(cause)}`;
-    }
-  }
-
-  async function handOver(target: string, cancel: AbortSignal): Promise<HandoverResult> {
-    const engine = signalEngine();
-    if (engine === null) return FAILED_HANDOVER;
-    try {
-      const isInTime = await endsInTime(engine.ended, HANDOVER_STOP_MS, cancel);
-      if (!isInTime && !engine.hasChildExited()) {
-        log("the application did not shut down in time and is killed");
-        engine.kill();
-        // It may not have saved its state. If the target had a final snapshot, no loss would be reported.
-        await unmount(engine);
-        return FAILED_HANDOVER;
-      }
-      if (!isInTime) {
-        log("processes that the application left behind did not exit in time and are killed");
-        engine.kill();
-      }
-      const finished = finishWrites(engine).then((problem) => {
-        if (problem !== null) log(problem);
-        return problem === null;
-      });
-      const position = await withTimeout(HANDOVER_SEND_MS, cancel, (bounded) =>
-        whileConnected(target, bounded, async (watched) =>
-          (await unmount({ ...engine, ended: finished }, HANDOVER_SEND_MS, watched))
-            ? await replica.sendFinalState(target, watched)
-            : null,
-        ),
-      );
-      if (position === null) log(`the volume could not be flushed to ${target} in time`);
-      return { position, isClean: isInTime && position !== null && (await finished) };
-    } finally {
-      await replica.demote(true);
-    }
   }
 
   /** A failover or a shutdown does not wait for a handover. */
@@ -292,7 +182,10 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     },
     handOver({ target }) {
       const cancel = handover.signal;
-      return serialize(() => handOver(target, cancel));
+      return serialize(async () => {
+        const engine = signalEngine();
+        return engine === null ? FAILED_HANDOVER : await handOver(engine, target, cancel);
+      });
     },
     end: () =>
       interruptHandover(async () => {
