@@ -76,6 +76,14 @@ const EXPOSED_TIMEOUT_MS = 10_000;
 const POLL_MS = 10;
 /** nbdfuse exits by itself after the unmount, unless an application still has a file open. */
 const FUSE_EXIT_MS = 1_000;
+/** libfuse installs no handler for a signal that is ignored. */
+const IGNORE_SIGNALS = 'trap "" HUP INT TERM; ';
+/**
+ * If nbdfuse is the last process of a mount namespace, as when a container is killed, its exit unmounts ext4. Linux does that before it
+ * closes /dev/fuse, so the final flush would wait forever for nbdfuse itself, and block every `losetup` on the machine. With a
+ * descriptor of the namespace, the unmount comes after all descriptors have been closed.
+ */
+const EXEC_HOLDING_MOUNTS = 'exec "$@" 9</proc/self/ns/mnt';
 /** Creates the ext4 file system. A new volume reads as zeros, so inode tables and the journal need not be zeroed. */
 const MKFS = ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1"];
 /**
@@ -106,9 +114,8 @@ export async function attachVolume(task: VolumeMountTask): Promise<AttachedVolum
     await makeDirectory(fuseDirectory, 0o700);
     const [file] = await exposedFiles(directory);
     const address = `nbd+unix:///${encodeURIComponent(name)}?socket=${encodeURIComponent(socket)}`;
-    // libfuse installs no handler for a signal that is ignored.
-    const signalShield = outlivesSignals ? ["sh", "-c", 'trap "" HUP INT TERM; exec "$@"', "sh"] : [];
-    const fuse = await startProcess([...signalShield, tools.paths["nbdfuse"] ?? "nbdfuse", file, address], {
+    const wrapper = ["sh", "-c", `${outlivesSignals ? IGNORE_SIGNALS : ""}${EXEC_HOLDING_MOUNTS}`, "sh"];
+    const fuse = await startProcess([...wrapper, tools.paths["nbdfuse"] ?? "nbdfuse", file, address], {
       stdio: ["ignore", "ignore", "inherit"],
     });
     cleanup.defer(async () => {

@@ -1,11 +1,22 @@
 // `outlast volume status` and `attach` for a synchronous volume without agents. Needs root.
 import assert from "node:assert/strict";
-import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 import { orThrow } from "../../../../src/core/outcome.ts";
 import type { ProblemJson } from "../../../../src/core/problem.ts";
+import { descendantsOf } from "../../../../src/platform/runtime/process-identity.ts";
 import { captureTail } from "../../../../src/platform/runtime/pipeline/pipeline.ts";
 import {
   outlastCommand,
@@ -59,7 +70,7 @@ async function assertProblems(
 }
 
 /** The replicas run in processes of their own, because this one opens files on the volume. */
-async function mountedVolume(undo: AsyncDisposableStack) {
+async function mountedVolume(undo: AsyncDisposableStack, wrapper: readonly string[] = []) {
   const root = mkdtempSync(join(tmpdir(), "outlast volume-"));
   undo.defer(() => rmSync(root, { recursive: true, force: true }));
   const start = async (argv: readonly string[], ready: RegExp) => {
@@ -84,7 +95,10 @@ async function mountedVolume(undo: AsyncDisposableStack) {
   );
   await runCommandOk(command("promote", directory, "--epoch", "1", "--new"));
   const attach = (...options: string[]) =>
-    start(command("attach", directory, "--at", at, ...options), /is mounted at|VOLUME_IN_USE/);
+    start(
+      [...wrapper, ...command("attach", directory, "--at", at, ...options)],
+      /is mounted at|VOLUME_IN_USE/,
+    );
   return { directory, at, attach, first: await attach("--format") };
 }
 
@@ -193,3 +207,29 @@ for (const signal of ["SIGTERM", "SIGINT"] as const)
     await attach();
     assert.equal(readFileSync(join(at, "orders"), "utf8"), "paid");
   });
+
+test("nbdfuse can be killed as the last process of a mount namespace, as in a container", {
+  skip,
+}, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { at, first } = await mountedVolume(undo, ["unshare", "--mount"]);
+  const [fuse, ...others] = descendantsOf(first.child.pid);
+  assert.ok(fuse !== undefined && others.length === 0);
+  const mounts = readFileSync(`/proc/${fuse.pid}/mountinfo`, "utf8").split("\n");
+  const connection = mounts
+    .find((line) => line.includes(`${basename(dirname(at)).replace(" ", "\\040")}/a/shown`))
+    ?.match(/ 0:(\d+) /)?.[1];
+  assert.ok(connection !== undefined);
+  const hasExited = () =>
+    !existsSync(`/proc/${fuse.pid}`) || readdirSync(`/proc/${fuse.pid}/task`).length === 1;
+  // A deadlock would block every later losetup on this machine.
+  undo.defer(async () => {
+    const abort = 'mount -t fusectl none "$0" && echo 1 >"$0/$1/abort"';
+    if (!hasExited()) await runCommandOk(["unshare", "--mount", "sh", "-c", abort, at, connection]);
+  });
+  assert.ok(!hasExited(), "nbdfuse has several threads");
+  first.child.process.kill("SIGKILL");
+  await until("the command has exited", 20_000, () => !existsSync(`/proc/${first.child.pid}`));
+  process.kill(fuse.pid, "SIGKILL");
+  await until("nbdfuse has exited", 20_000, hasExited);
+});
