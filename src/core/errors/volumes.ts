@@ -107,7 +107,7 @@ export const VOLUME_ERRORS = {
     remedy: "Move that data into the volume, or mount it elsewhere and ship it separately.",
   },
   NESTED_SUBVOLUME: {
-    exitCodes: [4],
+    exitCodes: [1, 4],
     meaning:
       "The btrfs subvolume contains nested subvolumes. Snapshots are not recursive and would omit them.",
     remedy:

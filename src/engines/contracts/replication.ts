@@ -21,6 +21,8 @@ export interface EngineReplication {
   readonly checks?: (spec: CheckedMember) => EngineChecks;
   /** The greatest lag, in the engine's log positions, at which a standby counts as keeping up. */
   readonly maxHealthyLag: number;
+  /** How long a stopping agent waits for the member, if killing it sooner would leave processes or mounts behind. */
+  readonly stopGraceMs?: number;
   /** All sessions see a change of the synchronous standbys at once, without a checkpoint. */
   readonly reloadsAtOnce?: true;
   /** A standby acknowledges commits before it applies them, and a restart discards those that it has not applied. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
@@ -25,7 +26,7 @@ import { isSnapshotName } from "../../../src/storage/volumes/shipping/location.t
 import { readSyncMetadata } from "../../../src/storage/volumes/synchronous/metadata.ts";
 import { until } from "../../support/until.ts";
 import { freePort } from "./free-port.ts";
-import { hangingDisk, thinDisk } from "./test-disks.ts";
+import { btrfsTools, hangingDisk, thinDisk } from "./test-disks.ts";
 
 const skip = ((await volumeMountObstacle()) ?? (await btrfsDiskObstacle()))?.message ?? false;
 const WITHIN_MS = 30_000;
@@ -60,6 +61,7 @@ async function site(
   let host: VolumeHost | null = null;
   let exitReason: string | null = null;
   undo.defer(async () => await host?.[Symbol.asyncDispose]());
+  const engineAddress = await address();
   const start = async () => {
     exitReason = null;
     host = await startVolumeHost(
@@ -70,6 +72,7 @@ async function site(
         other: await address(),
         ...(isAsynchronous ? { copies: { everyMs: 60_000, site: "paris", others: [] } } : {}),
         secretFile,
+        engineAddress,
         engine: { argv, env: {} },
       },
       around,
@@ -80,6 +83,7 @@ async function site(
   return {
     ...layout,
     logged,
+    engineAddress,
     promote: async (epoch: number) =>
       orThrow(await callVolumeHost(directory, "begin", { epoch }, around.signal)),
     write: (name: string, ...more: string[]) =>
@@ -287,6 +291,32 @@ test("a process that the application leaves behind does not keep its state from 
   await callVolumeHost(directory, "follow", { sealed: true }, signal);
   const { position, isClean } = await handover;
   assert.deepEqual([position !== null, isClean], [true, false]);
+});
+
+test("a daemon that outlives the application's command makes a handover unclean, and prevents a promotion", {
+  skip,
+}, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { replicaDirectory, promote, engineAddress, logged } = await site(undo, true);
+  await promote(1);
+  const daemon = undo.use(createServer((socket) => socket.destroy()).listen(engineAddress));
+  await once(daemon, "listening");
+  const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
+  const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
+  await until("the daemon is reported", WITHIN_MS, () => /a process listens/.test(logged.join()));
+  await callVolumeHost(directory, "follow", { sealed: true }, signal);
+  assert.equal((await handover).isClean, false);
+  await assert.rejects(promote(2), /PORT_IN_USE/);
+});
+
+test("a nested subvolume is a blocking problem", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { mountPoint, promote, problems, restart } = await site(undo, true);
+  await promote(1);
+  await runCommandOk([(await btrfsTools()).btrfs, "subvolume", "create", join(mountPoint, "nested")]);
+  await restart(async () => undefined);
+  await promote(2);
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_SUBVOLUME");
 });
 
 test("an asynchronous replica whose image was deleted is a blocking problem", { skip }, async () => {

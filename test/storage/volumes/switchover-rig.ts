@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Plan } from "../../../src/core/plan/plan.ts";
 import { fetchFailoverHistory } from "../../../src/failover/client/history.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
+import { isProcessRunning, parseProcessIdentity } from "../../../src/platform/runtime/process-identity.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../support/rig/agents.ts";
 import { runRigDrill } from "../../support/rig/rig-drill.ts";
@@ -49,10 +50,12 @@ const withApplication = (plan: Plan): Plan => ({
   },
 });
 
+const agentPidAt = async (site: string): Promise<string> =>
+  (await runCommandOk(["pgrep", "--oldest", "--full", ` agent .*${directory}/${site}`])).stdout.trim();
+
 /** Each site has a mount namespace of its own. */
 async function outputAt(site: string, script: string): Promise<string> {
-  const pattern = ` agent .*${directory}/${site}`;
-  const pid = (await runCommandOk(["pgrep", "--oldest", "--full", pattern])).stdout.trim();
+  const pid = await agentPidAt(site);
   const command = `cd ${directory}/${site}/member; ${script}`;
   return (await runCommandOk(["nsenter", "--mount", `--target=${pid}`, "sh", "-c", command])).stdout.trim();
 }
@@ -101,12 +104,31 @@ async function switchOver(agents: RigAgents, scenario: SwitchoverScenario) {
   };
 }
 
+/** Stops the primary's agent without a switchover, while the application's shutdown hangs. */
+async function stopAgent(agents: RigAgents) {
+  const { primary } = await agents.untilHealthy(60_000);
+  await writeFile(shutdownFile, String(SHUTDOWN_MS.hangs));
+  const application = parseProcessIdentity(
+    readFileSync(join(directory, primary, "member/engine.process"), "utf8"),
+  );
+  const isRunning = () => application !== null && isProcessRunning(application);
+  const [wasRunning, pid] = [isRunning(), await agentPidAt(primary)];
+  process.kill(Number(pid), "SIGTERM");
+  await until("the agent has exited", 60_000, () => !existsSync(`/proc/${pid}/cwd`));
+  return { wasRunning, isRunning: isRunning() };
+}
+
 await runRigDrill(
   directory,
   { frontend: false, listRole: [], example: "any-program", readHostname: false, change: withApplication },
   async (agents) => {
     const results = [];
-    for (const scenario of scenarios) results.push(await switchOver(agents, scenario as SwitchoverScenario));
+    for (const scenario of scenarios)
+      results.push(
+        scenario === "agent-stopped"
+          ? await stopAgent(agents)
+          : await switchOver(agents, scenario as SwitchoverScenario),
+      );
     return results;
   },
 );

@@ -205,7 +205,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
     },
     async [Symbol.asyncDispose]() {
       stopController.abort();
-      await member.stop(MEMBER_STOP_GRACE_MS);
+      await member.stop(engine.replication?.stopGraceMs ?? MEMBER_STOP_GRACE_MS);
       wakeUp();
       await supervision;
       await replicatedMember[Symbol.asyncDispose]();

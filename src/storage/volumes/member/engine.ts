@@ -20,6 +20,9 @@ import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from 
 import { remoteVolumeObserver } from "./observe.ts";
 import { attachVolumeMember, type VolumeEngineOptions } from "./actions.ts";
 
+/** The volume host kills its engine after 2 s, and then unmounts the volume. */
+const HOST_STOP_MS = 5_000;
+
 /** `engine` must be a driver that supports replication. */
 export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engine {
   const { replication } = engine;
@@ -43,7 +46,7 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
           JSON.stringify(hostTaskOf(member, plan, volume, task)),
         ),
         env: {},
-        stopGraceMs: 5_000,
+        stopGraceMs: HOST_STOP_MS,
       };
     },
     hasData: (directory) => mode.hasData(volumeMemberLayout(directory)),
@@ -56,6 +59,7 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
       ports: replication.ports,
       replicationPortOverride: VOLUME_PORT,
       primaryConnectsToStandbys: true,
+      stopGraceMs: HOST_STOP_MS,
       formatPasswordFile: (password) => password,
       ...(checks === undefined
         ? {}
@@ -89,6 +93,7 @@ function hostTaskOf(
   const endpointAt = (host: string) => ({ host, port: VOLUME_PORT });
   const peers = volumePeersOf(member);
   const { everyMs } = volume;
+  const { program } = plan.workload;
   return {
     folder: member.memberDirectory,
     ...volumeIdentityOf(plan, volume),
@@ -105,6 +110,10 @@ function hostTaskOf(
         }),
     secretFile: volumeSecretFile(member),
     engine,
-    ...(plan.workload.program?.claims === undefined ? {} : { takesEpoch: true }),
+    ...(program?.claims === undefined ? {} : { takesEpoch: true }),
+    ...(program !== undefined &&
+      program.claims === undefined && {
+        engineAddress: { host: member.listenAddress ?? member.address, port: program.port },
+      }),
   };
 }

@@ -5,8 +5,10 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { EngineShutdown } from "./engine-shutdown.ts";
 import { HANDOVER_SEND_MS, HANDOVER_STOP_MS } from "./host-api.ts";
-import type { HostedReplica, MountedVolume, VolumeHostContext } from "./mode.ts";
+import type { HostedReplica, MountedVolume, VolumeHostContext, VolumeHostTask } from "./mode.ts";
+import { volumeMemberLayout } from "./layout.ts";
 import { endWrites } from "./other-writers.ts";
+import { strayListener } from "./stray-listener.ts";
 
 export interface StoppingEngine extends EngineShutdown {
   readonly mount: MountedVolume;
@@ -26,7 +28,7 @@ const TARGET_LOST_MS = 3_000;
 /** `closing` aborts when the volume host exits. */
 export function volumeHandover(
   replica: HostedReplica,
-  mountPoint: string,
+  task: VolumeHostTask,
   closing: AbortSignal,
   { clock, log }: VolumeHostContext,
 ): VolumeHandover {
@@ -85,8 +87,10 @@ export function volumeHandover(
   async function finishWrites({ ended, mount }: StoppingEngine): Promise<string | null> {
     const hasSucceeded = await ended;
     try {
-      const writer = await endWrites(mountPoint);
+      const writer = await endWrites(volumeMemberLayout(task.folder).mountPoint);
       await mount.flush?.();
+      const stray = await strayListener(task);
+      if (stray !== null) return `${stray.what}; ${stray.next}`;
       return hasSucceeded
         ? writer
         : "the application failed while it shut down, or its start command did not wait for all its processes and exit with 0";
@@ -126,6 +130,11 @@ export function volumeHandover(
       );
       if (position === null) log(`the volume could not be flushed to ${target} in time`);
       return { position, isClean: isInTime && position !== null && (await finished) };
+    } catch (cause) {
+      log(
+        `the volume's final state was not sent, so ${target} has at most an earlier one: ${errorMessage(cause)}`,
+      );
+      return FAILED_HANDOVER;
     } finally {
       await replica.demote(true);
     }

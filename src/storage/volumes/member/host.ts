@@ -17,6 +17,7 @@ import { pollUntil } from "../../../platform/runtime/poll.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import {
   bootId,
+  descendantsOf,
   parseProcessIdentity,
   isProcessRunning,
 } from "../../../platform/runtime/process-identity.ts";
@@ -25,6 +26,7 @@ import { beginShutdown } from "./engine-shutdown.ts";
 import { type StoppingEngine, volumeHandover } from "./handover.ts";
 import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
 import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
+import { strayListener } from "./stray-listener.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
@@ -63,12 +65,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   const fileSystemStatus = () => (space === null ? {} : { space, fileSystemErrors });
   const closing = new AbortController();
   let handover = new AbortController();
-  const { unmount, handOver } = volumeHandover(
-    replica,
-    volumeMemberLayout(memberDirectory).mountPoint,
-    closing.signal,
-    context,
-  );
+  const { unmount, handOver } = volumeHandover(replica, task, closing.signal, context);
 
   /** Reads only what the kernel has in memory, so it works while flushes are waiting for the peer. */
   async function checkFileSystem(): Promise<void> {
@@ -117,6 +114,8 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     if (running?.epoch === epoch && replica.status().role === "leads") return done(undefined);
     await stopEngine();
     await replica.demote(true); // sealed: if a newer epoch begins, wait for the agent's instruction
+    const failure = await strayListener(task);
+    if (failure !== null) return { kind: "failed", failure };
     const outcome = await replica.promote(promotion);
     if (outcome.kind !== "done") return outcome;
     const mount = outcome.value;
@@ -223,9 +222,12 @@ async function asOutcome(action: () => Promise<Outcome>): Promise<Outcome> {
  */
 async function killOrphanedEngine(file: string, clock: Clock, signal: AbortSignal): Promise<void> {
   const orphan = parseProcessIdentity(await readText(file));
-  while (orphan !== null && isProcessRunning(orphan) && !signal.aborted) {
-    signalProcess(orphan.pid, "SIGKILL");
+  if (orphan === null || !isProcessRunning(orphan)) return;
+  let running = [orphan, ...descendantsOf(orphan.pid)];
+  while (running.length > 0 && !signal.aborted) {
+    for (const { pid } of running) signalProcess(pid, "SIGKILL");
     await clock.sleep(POLL_MS, signal);
+    running = running.filter((each) => isProcessRunning(each));
   }
 }
 

@@ -87,6 +87,8 @@ export interface VolumeHostTask {
   readonly engine: Pick<LaunchSpec, "argv" | "env" | "inheritsEnvironment" | "stopSignal">;
   /** The engine's command takes `--epoch N`. */
   readonly takesEpoch?: true;
+  /** Where a user's application listens. A listener there while it is stopped has escaped from its command, as a daemon does. */
+  readonly engineAddress?: ReplicaAddress;
 }
 
 export interface VolumeHostContext {

@@ -48,7 +48,17 @@ const divergentSnapshotsProblem = (paths: readonly string[]): SiteProblem =>
   warningProblem(
     "VOLUME_DIVERGENT_SNAPSHOT",
     `${paths.join(", ")} may have writes that were never replicated from this site, and keeps deleted files taking up space`,
-    `copy any files that you need, then run: btrfs subvolume delete ${paths.map((path) => shellQuote(path)).join(" ")}`,
+    `copy any files that you need, then run: btrfs subvolume delete ${paths.map((path) => shellQuote(path)).join(" ")}; if one contains subvolumes, first run 'btrfs property set PATH ro false' and delete those`,
+  );
+
+const NESTED = "NESTED_SUBVOLUME";
+
+/** Blocking even within the RPO, because unlike other failures of a snapshot, it never ends by itself. */
+const nestedSubvolumeProblem = (message: string): SiteProblem =>
+  blockingProblem(
+    NESTED,
+    message.slice(NESTED.length + 1),
+    "replace it with a plain directory ('cp -a --reflink' copies at no cost); live/ is mounted at member/disk in the agent's directory",
   );
 
 const lostImageProblem = (cause: string): SiteProblem =>
@@ -68,16 +78,17 @@ const corruptionProblem = (errors: number): SiteProblem =>
 
 /** After a disk failure, only the last primary is still consistent, and it is promoted only as a last resort. */
 export function volumeProblems({
-  replica: { disk, unreadable = [], divergent = [], lostImage = null },
+  replica: { disk, unreadable = [], divergent = [], lostImage = null, trouble = null },
   space,
   fileSystemErrors = 0,
 }: Pick<VolumeHostStatus, "space" | "fileSystemErrors"> & {
-  readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "divergent" | "lostImage">;
+  readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "divergent" | "lostImage" | "trouble">;
 }): SiteProblem[] {
   const problem = disk === undefined ? null : diskProblemOf(disk);
   return [
     ...(problem === null ? [] : [impairmentProblem("DISK_ERROR", problem.cause, problem.remedy)]),
     ...(lostImage === null ? [] : [lostImageProblem(lostImage)]),
+    ...(trouble?.startsWith(`${NESTED} `) === true ? [nestedSubvolumeProblem(trouble)] : []),
     ...(fileSystemErrors === 0 ? [] : [corruptionProblem(fileSystemErrors)]),
     ...(space === undefined ? [] : spaceProblems(space)),
     ...unreadable.map(unreadableSnapshotProblem),

@@ -57,3 +57,7 @@ test("an asynchronous volume whose application failed to start twice can be swit
   const [, back] = await results("volume-asynchronous", ["fails-to-start", "saves"]);
   assert.deepEqual(back, { ...MOVED, savedShutdowns: 2, isWarned: false, preserved: "", lost: 0 });
 });
+
+test("an agent that stops does not leave its application running", { skip }, async () => {
+  assert.deepEqual(await results("volume", ["agent-stopped"]), [{ wasRunning: true, isRunning: false }]);
+});
