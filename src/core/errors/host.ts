@@ -171,7 +171,7 @@ export const HOST_ERRORS = {
       "Use another machine, or first run `outlast uninstall`, which keeps the data. When joining a measurement, choose another name with `--place`.",
   },
   PORT_IN_USE: {
-    exitCodes: [3, 4],
+    exitCodes: [1, 3, 4],
     meaning: "Another process is listening on an address and port that Outlast needs.",
     remedy:
       "Find the process with 'ss -ltnp' and stop it, or choose another port with --listen if the command has that option.",

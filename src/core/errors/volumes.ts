@@ -102,8 +102,9 @@ export const VOLUME_ERRORS = {
     remedy: "Choose a target dataset outside the source.",
   },
   NESTED_MOUNT: {
-    exitCodes: [4],
-    meaning: "Another file system is mounted inside the volume, and snapshots would omit its data.",
+    exitCodes: [1, 4],
+    meaning:
+      "Another file system is mounted inside the volume, and snapshots or replicas would omit its data.",
     remedy: "Move that data into the volume, or mount it elsewhere and ship it separately.",
   },
   NESTED_SUBVOLUME: {

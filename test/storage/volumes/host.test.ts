@@ -297,16 +297,33 @@ test("a daemon that outlives the application's command makes a handover unclean,
   skip,
 }, async () => {
   await using undo = new AsyncDisposableStack();
-  const { replicaDirectory, promote, engineAddress, logged } = await site(undo, true);
+  const { replicaDirectory, promote, problems, engineAddress, logged } = await site(undo, true);
   await promote(1);
-  const daemon = undo.use(createServer((socket) => socket.destroy()).listen(engineAddress));
+  const daemon = createServer((socket) => socket.destroy()).listen(engineAddress);
+  undo.defer(() => void daemon.close());
   await once(daemon, "listening");
   const [directory, signal] = [dirname(replicaDirectory), AbortSignal.timeout(WITHIN_MS)];
   const handover = callVolumeHost(directory, "handOver", { target: "rome" }, signal);
   await until("the daemon is reported", WITHIN_MS, () => /a process listens/.test(logged.join()));
   await callVolumeHost(directory, "follow", { sealed: true }, signal);
   assert.equal((await handover).isClean, false);
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking PORT_IN_USE");
   await assert.rejects(promote(2), /PORT_IN_USE/);
+  daemon.close();
+  await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
+  await promote(2);
+});
+
+test("a file system that is mounted inside the volume is a blocking problem", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { mountPoint, promote, problems } = await site(undo, false);
+  await promote(1);
+  const [outside, inside] = [mkdtempSync("/var/tmp/outlast-outside-"), join(mountPoint, "inside")];
+  undo.defer(() => rmSync(outside, { recursive: true }));
+  await runCommandOk(["mount", "--mkdir", "--bind", outside, inside]);
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_MOUNT");
+  await runCommandOk(["umount", inside]);
+  await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
 });
 
 test("a nested subvolume is a blocking problem", { skip }, async () => {

@@ -41,6 +41,8 @@ export interface VolumeHostStatus {
   readonly space?: DiskState;
   /** The errors that ext4 has recorded since its last check. Present with `space`. */
   readonly fileSystemErrors?: number;
+  /** State of the application that is not on the volume (outside-state.ts). */
+  readonly outsideState?: Failure;
 }
 
 /** The status as a volume host sends it. The agent may be of another release, so the released key stays. */

@@ -6,7 +6,7 @@
 //
 // The process also exits if the volume's file system becomes read-only, because only a new mount ends that.
 import { join } from "node:path";
-import { done, type Outcome, OutlastError } from "../../../core/outcome.ts";
+import { done, type Failure, type Outcome, OutlastError } from "../../../core/outcome.ts";
 import { FAILED_HANDOVER } from "../../../engines/contracts/replication.ts";
 import type { SyncStandbyConfig } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -26,7 +26,7 @@ import { beginShutdown } from "./engine-shutdown.ts";
 import { type StoppingEngine, volumeHandover } from "./handover.ts";
 import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
 import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
-import { strayListener } from "./stray-listener.ts";
+import { nestedMountCheck, strayListener } from "./outside-state.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
@@ -62,6 +62,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   let acknowledgement = NO_ACKNOWLEDGEMENT;
   let space: DiskState | null = null;
   let fileSystemErrors = 0;
+  let outsideState: Failure | null = null;
   const fileSystemStatus = () => (space === null ? {} : { space, fileSystemErrors });
   const closing = new AbortController();
   let handover = new AbortController();
@@ -86,6 +87,15 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   async function watchFileSystem(): Promise<void> {
     for (; !closing.signal.aborted; await coalescedSleep(clock, FILE_SYSTEM_POLL_MS, closing.signal))
       await checkFileSystem();
+  }
+
+  /** Queued, so that an engine that is starting or stopping is not taken for a stray one. */
+  async function watchOutsideState(): Promise<void> {
+    const nestedMount = nestedMountCheck(task, signal);
+    for (; !closing.signal.aborted; await coalescedSleep(clock, FILE_SYSTEM_POLL_MS, closing.signal))
+      await serialize(async () => {
+        outsideState = running === null ? await strayListener(task) : await nestedMount();
+      });
   }
 
   /** Signals the running engine, which from now on counts as stopped. */
@@ -114,8 +124,8 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     if (running?.epoch === epoch && replica.status().role === "leads") return done(undefined);
     await stopEngine();
     await replica.demote(true); // sealed: if a newer epoch begins, wait for the agent's instruction
-    const failure = await strayListener(task);
-    if (failure !== null) return { kind: "failed", failure };
+    outsideState = await strayListener(task);
+    if (outsideState !== null) return { kind: "failed", failure: outsideState };
     const outcome = await replica.promote(promotion);
     if (outcome.kind !== "done") return outcome;
     const mount = outcome.value;
@@ -161,7 +171,13 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
           status.disk?.failure == null ? "a newer epoch has begun" : "the replica's disk failed",
         );
       const engine = running === null ? "none" : running.isServing ? "serves" : "starting";
-      return hostStatusMessage({ replica: status, engine, acknowledgement, ...fileSystemStatus() });
+      return hostStatusMessage({
+        replica: status,
+        engine,
+        acknowledgement,
+        ...fileSystemStatus(),
+        ...(outsideState !== null && { outsideState }),
+      });
     },
     begin: (promotion) => serialize(() => asOutcome(() => begin(promotion))),
     serve: (input) => serialize(() => serve(input.acknowledgement)),
@@ -193,7 +209,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
         return null;
       }),
   });
-  watchFileSystem().catch((cause: Error) =>
+  Promise.all([watchFileSystem(), watchOutsideState()]).catch((cause: Error) =>
     exitReason.resolve(`the volume's file system cannot be checked: ${cause.message}`),
   );
   return {

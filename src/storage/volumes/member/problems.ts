@@ -81,7 +81,8 @@ export function volumeProblems({
   replica: { disk, unreadable = [], divergent = [], lostImage = null, trouble = null },
   space,
   fileSystemErrors = 0,
-}: Pick<VolumeHostStatus, "space" | "fileSystemErrors"> & {
+  outsideState,
+}: Pick<VolumeHostStatus, "space" | "fileSystemErrors" | "outsideState"> & {
   readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "divergent" | "lostImage" | "trouble">;
 }): SiteProblem[] {
   const problem = disk === undefined ? null : diskProblemOf(disk);
@@ -89,6 +90,9 @@ export function volumeProblems({
     ...(problem === null ? [] : [impairmentProblem("DISK_ERROR", problem.cause, problem.remedy)]),
     ...(lostImage === null ? [] : [lostImageProblem(lostImage)]),
     ...(trouble?.startsWith(`${NESTED} `) === true ? [nestedSubvolumeProblem(trouble)] : []),
+    ...(outsideState === undefined
+      ? []
+      : [blockingProblem(outsideState.code, outsideState.what, outsideState.next)]),
     ...(fileSystemErrors === 0 ? [] : [corruptionProblem(fileSystemErrors)]),
     ...(space === undefined ? [] : spaceProblems(space)),
     ...unreadable.map(unreadableSnapshotProblem),

@@ -15,7 +15,10 @@ type Peer = Pick<MemberLocation, "name" | "address">;
 export const EXPECTED_SNAPSHOT_LAG = 2;
 
 export interface ObservedReplica
-  extends Pick<VolumeHostStatus, "engine" | "acknowledgement" | "space" | "fileSystemErrors"> {
+  extends Pick<
+    VolumeHostStatus,
+    "engine" | "acknowledgement" | "space" | "fileSystemErrors" | "outsideState"
+  > {
   readonly replica: Pick<
     VolumeReplicaStatus,
     | "life"

@@ -24,21 +24,27 @@ export async function listMounts(signal: AbortSignal): Promise<MountEntry[]> {
   return mountTable.parse(JSON.parse(stdout)).filesystems;
 }
 
+/** Returns the mount points of the file systems with persistent data. Pure. */
+export const mountsBelow = (directories: readonly string[], mounts: readonly MountEntry[]): string[] =>
+  mounts
+    .filter(
+      ({ target, fstype }) =>
+        !VOLATILE.test(fstype) &&
+        directories.some((each) => target !== each && target.startsWith(each === "/" ? each : `${each}/`)),
+    )
+    .map(({ target }) => target);
+
 /** `directories`: where the shipped data is visible. `otherMounts`: the mounts that are not shipped. Throws NESTED_MOUNT. */
 export function refuseMountsBelow(
   directories: readonly string[],
   otherMounts: readonly MountEntry[],
   where: string,
 ): void {
-  const nestedMounts = otherMounts.filter(
-    ({ target, fstype }) =>
-      !VOLATILE.test(fstype) &&
-      directories.some((each) => target !== each && target.startsWith(each === "/" ? each : `${each}/`)),
-  );
+  const nestedMounts = mountsBelow(directories, otherMounts);
   if (nestedMounts.length === 0) return;
   throw shippingError(
     "NESTED_MOUNT",
-    `snapshots would leave out what is mounted at ${nestedMounts.map(({ target }) => target).join(", ")}`,
+    `snapshots would leave out what is mounted at ${nestedMounts.join(", ")}`,
     where,
     "move that data into the volume, or mount it outside the volume and ship it separately",
   );
