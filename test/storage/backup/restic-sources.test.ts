@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { provideRestic } from "../../../src/storage/backup/repository/restic-binary.ts";
+import { providePinnedRestic, provideRestic } from "../../../src/storage/backup/repository/restic-binary.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { provideSystemTools } from "../../../src/platform/provisioning/system-tools.ts";
@@ -32,13 +32,16 @@ test("conda-forge's restic restores a backup that the distribution's restic has 
   const root = await mkdtemp(join(tmpdir(), "outlast-restic-"));
   t.after(() => removeTree(root));
   const findProgram = async (name: string) => (name === "micromamba" ? name : null);
-  const newer = await provideRestic({
+  const messages: string[] = [];
+  const newer = await providePinnedRestic({
     cacheDirectory: defaultCacheDirectory(),
     signal,
-    progress,
+    progress: (line) => void messages.push(line),
     releases: "off",
+    mayBuild: true, // Ignores a failed attempt that another process has recorded in the shared cache.
     findProgram,
   });
+  assert.ok(newer !== null, messages.join("\n"));
   assert.match((await runCommandOk([newer, "version"])).stdout, /^restic 0\.18\./);
   await mkdir(join(root, "data"));
   await writeFile(join(root, "data/file"), "contents");

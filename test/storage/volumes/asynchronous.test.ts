@@ -187,14 +187,14 @@ test("a nested subvolume stops replication, and the status names it", { skip }, 
   assert.equal((await a.handoverObstacle())?.code, "NESTED_SUBVOLUME");
   await assert.rejects(a.sendFinalSnapshot("rome", AbortSignal.timeout(60_000)), /nested subvolume \S*saved/);
 
-  const { position } = b.status().life;
   for (const epoch of [2, 3]) {
     await a.demote(true);
     orThrow(await a.promote(epoch));
     assert.equal(paris.read("saved/order"), "paid", "the primary resumes with the subvolume");
     await until("rome reconnects", 60_000, () => a.status().copies.length > 0 && a.status().trouble !== null);
   }
-  assert.ok(b.status().life.position <= position + 1, "no snapshot that lacks the subvolume is sent");
+  const sealedPosition = a.status().life.epochs.find(({ epoch }) => epoch === 2)?.begins ?? 0;
+  assert.ok(b.status().life.position < sealedPosition, "no snapshot that lacks the subvolume is sent");
   await runCommandOk(["cp", "-a", paris.file("saved"), paris.file("plain")]);
   await runCommandOk([btrfs, "subvolume", "delete", paris.file("saved")]);
   await copied(a, b);
