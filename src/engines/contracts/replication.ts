@@ -199,8 +199,8 @@ export type ReplicationAction =
     }
   /** Running primary: makes a small commit as a liveness check. `here` waits for no standby. */
   | { readonly kind: "commit"; readonly acknowledged: "here" | "as configured" }
-  /** Running primary: flushes its memory to disk, so that a shutdown is quick. */
-  | { readonly kind: "checkpoint" }
+  /** Running primary: flushes its memory to disk, so that a shutdown is quick. For a switchover, it fails if the target would lack data. */
+  | { readonly kind: "checkpoint"; readonly isForSwitchover?: true }
   /** Running: shuts down cleanly, with its log flushed. */
   | { readonly kind: "stop" }
   /** Stopped: replaces its data with a full clone of the source. */

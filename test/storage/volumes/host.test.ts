@@ -40,6 +40,11 @@ const context = () => ({
 });
 const address = async () => ({ host: "127.0.0.1", port: await freePort() });
 
+async function bindMount(source: string, point: string): Promise<AsyncDisposable> {
+  await runCommandOk(["mount", "--mkdir", "--bind", source, point]);
+  return { [Symbol.asyncDispose]: async () => void (await runCommandOk(["umount", point])) };
+}
+
 /** Files on the volume are written by other processes, because this one serves the disk. */
 async function site(
   undo: AsyncDisposableStack,
@@ -95,6 +100,7 @@ async function site(
         "conv=fsync",
         ...more,
       ]),
+    obstacle: () => callVolumeHost(directory, "hurry", {}, around.signal),
     async problems() {
       const status = await queryVolumeHostStatus(directory, around.signal);
       const { problems = [] } = secondaryObservation(status, { name: "rome", address: "192.0.2.1" });
@@ -314,16 +320,34 @@ test("a daemon that outlives the application's command makes a handover unclean,
   await promote(2);
 });
 
-test("a file system that is mounted inside the volume is a blocking problem", { skip }, async () => {
+test("a file system that is mounted inside the volume or over it is a blocking problem, and refuses a switchover", {
+  skip,
+}, async () => {
   await using undo = new AsyncDisposableStack();
-  const { mountPoint, promote, problems } = await site(undo, false);
+  const { mountPoint, promote, problems, obstacle } = await site(undo, false);
   await promote(1);
-  const [outside, inside] = [mkdtempSync("/var/tmp/outlast-outside-"), join(mountPoint, "inside")];
+  const [outside, inside] = [mkdtempSync("/var/tmp/outlast-outside-"), join(mountPoint, "in side")];
   undo.defer(() => rmSync(outside, { recursive: true }));
-  await runCommandOk(["mount", "--mkdir", "--bind", outside, inside]);
-  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_MOUNT");
-  await runCommandOk(["umount", inside]);
+  for (const point of [inside, mountPoint]) {
+    await using _mounted = await bindMount(outside, point);
+    assert.match((await obstacle())?.what ?? "", new RegExp(`mounted at ${point} is not replicated`));
+    await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_MOUNT");
+  }
+  await using _ownData = await bindMount(inside, join(mountPoint, "alias"));
+  assert.equal(await obstacle(), null, "a bind mount within the volume is replicated");
   await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
+});
+
+test("a writable mount in the application's own namespace refuses a switchover", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const outside = mkdtempSync("/var/tmp/outlast-outside-");
+  undo.defer(() => rmSync(outside, { recursive: true }));
+  const mounts = `cd "$0"/outlast-volume-host-*/disk && mount -m --bind "$0" data && mount -m -o bind,ro "$0" settings && touch "$0/ready" && exec sleep 600`;
+  const argv = ["sh", "-c", 'unshare --mount sh -c "$0" "$1"; true', mounts, outside];
+  const { promote, obstacle } = await site(undo, false, outside, argv);
+  await promote(1);
+  await until("the application runs", WITHIN_MS, () => existsSync(join(outside, "ready")));
+  assert.match((await obstacle())?.what ?? "", /^what is mounted at \S+\/disk\/data is not replicated$/);
 });
 
 test("a nested subvolume is a blocking problem", { skip }, async () => {

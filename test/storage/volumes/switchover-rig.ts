@@ -118,6 +118,24 @@ async function stopAgent(agents: RigAgents) {
   return { wasRunning, isRunning: isRunning() };
 }
 
+async function switchOverWithNestedMount(agents: RigAgents) {
+  const { primary } = await agents.untilHealthy(60_000);
+  await writeFile(shutdownFile, "0");
+  await outputAt(primary, "mkdir outside && mount --mkdir --bind outside disk/nested");
+  const target = primary === "paris" ? "frankfurt" : "paris";
+  const { code, stdout, stderr } = await agents.runCli(primary, "switchover", "--to", target);
+  return {
+    code,
+    isNamed: (stdout + stderr).includes("disk/nested is not replicated"),
+    hasMoved: !existsSync(shutdownFile),
+  };
+}
+
+const OTHER_SCENARIOS: Record<string, (agents: RigAgents) => Promise<object>> = {
+  "agent-stopped": stopAgent,
+  "nested-mount": switchOverWithNestedMount,
+};
+
 await runRigDrill(
   directory,
   { frontend: false, listRole: [], example: "any-program", readHostname: false, change: withApplication },
@@ -125,9 +143,7 @@ await runRigDrill(
     const results = [];
     for (const scenario of scenarios)
       results.push(
-        scenario === "agent-stopped"
-          ? await stopAgent(agents)
-          : await switchOver(agents, scenario as SwitchoverScenario),
+        await (OTHER_SCENARIOS[scenario]?.(agents) ?? switchOver(agents, scenario as SwitchoverScenario)),
       );
     return results;
   },

@@ -1,5 +1,6 @@
 // Decides from the mount table whether a directory is on the intended file system, and whether O_DIRECT bypasses the page cache
 // there. Pure.
+import { parseMountTable, unescapeMountField } from "../../../platform/linux/mount-table.ts";
 
 export interface Mount {
   readonly point: string;
@@ -11,23 +12,12 @@ export interface Mount {
   readonly incompleteReason?: string;
 }
 
-/** Mount tables write a space as \040. */
-const unescaped = (field: string): string =>
-  field.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
-
 /** `mountinfo` is the text of /proc/self/mountinfo (proc(5)). Returns null if the mount has been detached. */
 export function findMount(mountinfo: string, id: string): Mount | null {
-  const line = mountinfo.split("\n").find((each) => each.startsWith(`${id} `));
-  if (line === undefined) return null;
-  const [mountFields = "", superblockFields = ""] = line.split(" - ");
-  const [, , , , point = "", options = ""] = mountFields.split(" ");
-  const [type = "", source = "", superOptions = ""] = superblockFields.split(" ");
-  return {
-    point: unescaped(point),
-    type,
-    source: unescaped(source),
-    options: `${options},${superOptions}`.split(","),
-  };
+  const mount = parseMountTable(mountinfo).find((each) => each.id === id);
+  if (mount === undefined) return null;
+  const { point, type, source, options } = mount;
+  return { point, type, source, options };
 }
 
 /** The ext4 driver serves all three types, and omits the superblock's defaults (tune2fs -o) from mountinfo. */
@@ -50,7 +40,7 @@ export function unmountedReason(
   const missing = fstab
     .split("\n")
     .flatMap((line) => /^\s*[^#\s]\S*\s+(\/\S*?)\/*\s/.exec(line)?.[1] ?? [])
-    .map(unescaped)
+    .map(unescapeMountField)
     .find((listed) => isWithin(directory, listed) && listed.length > point.length);
   if (missing !== undefined) return `${missing} is in /etc/fstab, but is not mounted`;
   return point === "/"

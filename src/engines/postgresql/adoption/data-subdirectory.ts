@@ -9,8 +9,9 @@
 // interruption.
 import { chmod, chown, lstat, readdir, readlink, rename, rm, rmdir, stat, symlink } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { isMountPoint } from "../../../platform/linux/mount-table.ts";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
-import { makeDirectory, readText, fileSize } from "../../../platform/runtime/files/files.ts";
+import { makeDirectory, fileSize } from "../../../platform/runtime/files/files.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { ifMissing, ifNoLink } from "../../../platform/runtime/files/expected-errors.ts";
 
@@ -39,22 +40,9 @@ export function pathOutsideSubdirectory(originalDirectory: string, file: string)
     : join(originalDirectory, relativePath);
 }
 
-/** Pure. `mounts` is the text of /proc/self/mountinfo, which writes spaces as \040. */
-export const isMountPoint = (path: string, mounts: string): boolean =>
-  mounts
-    .split("\n")
-    .some(
-      (line) =>
-        line
-          .split(" ")[4]
-          ?.replaceAll(/\\([0-7]{3})/g, (_, code: string) =>
-            String.fromCodePoint(Number.parseInt(code, 8)),
-          ) === path,
-    );
-
 /** Whether the directory cannot be renamed or replaced. */
 export async function isUnmovableDirectory(path: string): Promise<boolean> {
-  if (isMountPoint(path, (await readText("/proc/self/mountinfo")) ?? "")) return true;
+  if (await isMountPoint(path)) return true;
   const { code } = await runCommand(asUnprivilegedUser(["test", "-w", dirname(path)], path));
   return code !== 0;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Plan } from "../../../core/plan/plan.ts";
 import { dataDirectoryIn, disabledStartConf, includedFilesIn } from "./debian.ts";
 import type { InspectedData } from "./inspect-server.ts";
-import { isMountPoint, pathInSubdirectory, pathOutsideSubdirectory } from "./data-subdirectory.ts";
+import { pathInSubdirectory, pathOutsideSubdirectory } from "./data-subdirectory.ts";
 import { parseOutlastObjects } from "./outlast-objects.ts";
 import { isPatroni, parsePostmasterOpts, sendsBackup, restartingServiceOf } from "./running-server.ts";
 import {
@@ -45,13 +45,6 @@ test("paths inside the data directory follow it into the subdirectory and back; 
   assert.equal(pathInSubdirectory("/pg", "/etc/postgresql.conf"), "/etc/postgresql.conf");
   assert.equal(pathOutsideSubdirectory("/pg", "/pg/outlast-data/postgresql.conf"), "/pg/postgresql.conf");
   assert.equal(pathOutsideSubdirectory("/pg", "/pg/outlast-data"), "/pg");
-});
-
-test("a mount point at the data directory is detected, and one above it is ignored", () => {
-  const mounts =
-    "36 35 98:0 / /srv/pg rw - ext4 /dev/sdb rw\n37 35 98:0 / /srv/my\\040pg rw - ext4 /dev/sdc rw\n";
-  assert.equal(isMountPoint("/srv/my pg", mounts), true);
-  assert.deepEqual([isMountPoint("/srv/pg", mounts), isMountPoint("/srv/pg/15", mounts)], [true, false]);
 });
 
 test("Debian's files give the data directory, and start at boot can be disabled", () => {

@@ -177,7 +177,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
             intervalMs: HANDOVER_POLL_MS,
             signal: AbortSignal.any([signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]),
           },
-          (cancelSignal) => member.perform({ kind: "checkpoint" }, cancelSignal),
+          (cancelSignal) => member.perform({ kind: "checkpoint", isForSwitchover: true }, cancelSignal),
         );
         return outcome.kind === "done" ? proof(outcome.value.what) : { refused: outcome.failure.what };
       },

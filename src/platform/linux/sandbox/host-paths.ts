@@ -2,10 +2,11 @@
 //
 // A directory is the lower layer of an overlay, not a bind mount. Writes go to memory, and a Unix socket or FIFO that is seen
 // through an overlay is not connected to the one on the host, even if it is created later (docs/adr/0074).
-import { lstat, readdir, readFile, readlink } from "node:fs/promises";
+import { lstat, readdir, readlink } from "node:fs/promises";
 import { join } from "node:path";
 import { ifMissing } from "../../runtime/files/expected-errors.ts";
 import { realPathOf } from "../../runtime/files/real-path.ts";
+import { readOwnMounts } from "../mount-table.ts";
 
 export type SandboxMount =
   | {
@@ -44,16 +45,8 @@ export const isReservedPath = (path: string): boolean =>
 
 export const isBelow = (directory: string, path: string): boolean => path.startsWith(`${directory}/`);
 
-/** Takes the text of /proc/self/mountinfo, which writes white space and backslashes in octal. Pure. */
-const parseMountPoints = (mountinfo: string): string[] =>
-  [...mountinfo.matchAll(/^(?:\S+ ){4}(\S+)/gm)].map(([, path = ""]) =>
-    path.replaceAll(/\\([0-7]{3})/g, (_escape, octal: string) =>
-      String.fromCodePoint(Number.parseInt(octal, 8)),
-    ),
-  );
-
 export const readMountPoints = async (): Promise<string[]> =>
-  parseMountPoints(await readFile("/proc/self/mountinfo", "utf8"));
+  (await readOwnMounts()).map(({ point }) => point);
 
 /** In a user namespace, a directory with a mount below it cannot be a lower layer, so its entries are mounted one by one. */
 async function mountsOfTree(path: string, mountPoints: readonly string[]): Promise<SandboxMount[]> {

@@ -19,7 +19,7 @@ import { dirname, isAbsolute, join, relative } from "node:path";
 import type { BackupRecord } from "../../../core/backup.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { definiteError, type OutlastError } from "../../../core/outcome.ts";
-import { isMountPoint } from "../../../engines/postgresql/adoption/data-subdirectory.ts";
+import { isMountPoint } from "../../../platform/linux/mount-table.ts";
 import { backupFacts, type DataDirectoryLayout } from "../../../engines/table.ts";
 import {
   fileCtimeMs,
@@ -78,7 +78,7 @@ export async function checkReplaceable(
     );
   await refuseRunning(dataDirectory, layout);
   if (records[0]?.engine === "postgresql") await refuseOtherCluster(dataDirectory, records);
-  if (isMountPoint(dataDirectory, (await readText("/proc/self/mountinfo")) ?? ""))
+  if (await isMountPoint(dataDirectory))
     throw replaceError(
       "TARGET_FIXED",
       "the data directory is a mount point, so it cannot be renamed and replaced",

@@ -212,9 +212,9 @@ export function attachVolumeMember(
       case "mark":
         return await proof("the peer has all writes", signal);
       case "checkpoint": {
-        // A switchover follows. This is the last step at which it can be refused without an outage.
+        // This is the last step at which a switchover can be refused without an outage.
         const failure =
-          volume.everyMs === undefined ? null : await callVolumeHost(directory, "hurry", {}, signal);
+          action.isForSwitchover === true ? await callVolumeHost(directory, "hurry", {}, signal) : null;
         if (failure === null) return await checkpoint(action, signal);
         return { kind: "failed", failure: { ...failure, what: `${failure.what}; ${failure.next}` } };
       }

@@ -8,7 +8,7 @@ import { HANDOVER_SEND_MS, HANDOVER_STOP_MS } from "./host-api.ts";
 import type { HostedReplica, MountedVolume, VolumeHostContext, VolumeHostTask } from "./mode.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { endWrites } from "./other-writers.ts";
-import { nestedMountCheck, strayListener } from "./outside-state.ts";
+import { strayListener } from "./outside-state.ts";
 
 export interface StoppingEngine extends EngineShutdown {
   readonly mount: MountedVolume;
@@ -89,8 +89,8 @@ export function volumeHandover(
     try {
       const writer = await endWrites(volumeMemberLayout(task.folder).mountPoint);
       await mount.flush?.();
-      const outside = (await strayListener(task)) ?? (await nestedMountCheck(task, closing)());
-      if (outside !== null) return `${outside.what}; ${outside.next}`;
+      const listener = await strayListener(task);
+      if (listener !== null) return `${listener.what}; ${listener.next}`;
       return hasSucceeded
         ? writer
         : "the application failed while it shut down, or its start command did not wait for all its processes and exit with 0";

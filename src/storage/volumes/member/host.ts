@@ -5,12 +5,15 @@
 //   secondary ── begin ─► primary ─► mounted ─► engine starting ── serve ─► serving ── engine exit, new epoch ─► exit
 //
 // The process also exits if the volume's file system becomes read-only, because only a new mount ends that.
+import { realpath } from "node:fs/promises";
 import { join } from "node:path";
 import { done, type Failure, type Outcome, OutlastError } from "../../../core/outcome.ts";
 import { FAILED_HANDOVER } from "../../../engines/contracts/replication.ts";
 import type { SyncStandbyConfig } from "../../../engines/contracts/engine.ts";
+import { type MountInfo, mountAt, readOwnMounts } from "../../../platform/linux/mount-table.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { type DiskState, diskState } from "../../../platform/runtime/files/disk-state.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { pollUntil } from "../../../platform/runtime/poll.ts";
@@ -26,7 +29,7 @@ import { beginShutdown } from "./engine-shutdown.ts";
 import { type StoppingEngine, volumeHandover } from "./handover.ts";
 import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
 import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
-import { nestedMountCheck, strayListener } from "./outside-state.ts";
+import { nestedMount, strayListener } from "./outside-state.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
@@ -40,12 +43,14 @@ interface RunningEngine {
   readonly epoch: number;
   readonly child: ManagedProcess;
   readonly mount: MountedVolume;
+  readonly mountInfo: MountInfo;
   readonly isServing: boolean;
 }
 
 const NO_ACKNOWLEDGEMENT: SyncStandbyConfig = { count: 0, members: [] };
 const POLL_MS = 50;
 const FILE_SYSTEM_POLL_MS = 1_000;
+const OUTSIDE_STATE_POLL_MS = 3_000;
 
 export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostContext): Promise<VolumeHost> {
   const { folder: memberDirectory } = task;
@@ -89,13 +94,31 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
       await checkFileSystem();
   }
 
-  /** Queued, so that an engine that is starting or stopping is not taken for a stray one. */
+  /** Kubernetes manages the mounts of claims. */
+  const nestedMountOf = async (engine: RunningEngine | null): Promise<Failure | null> =>
+    engine === null || task.takesEpoch === true
+      ? null
+      : await nestedMount(engine.mountInfo, engine.child.pid);
+
+  async function checkOutsideState(): Promise<void> {
+    const engine = running;
+    const nested = await nestedMountOf(engine);
+    // Queued, so that an engine that is starting or stopping is not taken for a stray one.
+    await serialize(async () => {
+      if (running === null) outsideState = await strayListener(task);
+      else if (running.child === engine?.child) outsideState = nested;
+    });
+  }
+
+  /** A check that fails is no reason to stop the application. A switchover repeats it, and so does a promotion. */
   async function watchOutsideState(): Promise<void> {
-    const nestedMount = nestedMountCheck(task, signal);
-    for (; !closing.signal.aborted; await coalescedSleep(clock, FILE_SYSTEM_POLL_MS, closing.signal))
-      await serialize(async () => {
-        outsideState = running === null ? await strayListener(task) : await nestedMount();
-      });
+    let lastError: string | null = null;
+    for (; !closing.signal.aborted; await coalescedSleep(clock, OUTSIDE_STATE_POLL_MS, closing.signal)) {
+      const error = await checkOutsideState().then(() => null, errorMessage);
+      if (error !== null && error !== lastError)
+        context.log(`cannot check the mounts and listeners: ${error}`);
+      lastError = error;
+    }
   }
 
   /** Signals the running engine, which from now on counts as stopped. */
@@ -129,6 +152,10 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     const outcome = await replica.promote(promotion);
     if (outcome.kind !== "done") return outcome;
     const mount = outcome.value;
+    const mountInfo = mountAt(
+      await readOwnMounts(),
+      await realpath(volumeMemberLayout(memberDirectory).mountPoint),
+    );
     const { argv, env, inheritsEnvironment } = task.engine;
     const child = await startProcess(task.takesEpoch === true ? [...argv, "--epoch", String(epoch)] : argv, {
       env,
@@ -137,7 +164,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     });
     const stat = await readText(`/proc/${child.pid}/stat`);
     await writeFileAtomic(engineFile, `${bootId()}\n${stat ?? ""}`);
-    running = { epoch, child, mount, isServing: false };
+    running = { epoch, child, mount, mountInfo, isServing: false };
     void child.exited.then(() => {
       if (running?.child === child) exitReason.resolve("the database exited");
     });
@@ -193,7 +220,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     },
     async hurry() {
       replica.speedUp();
-      return (await replica.handoverObstacle?.()) ?? null;
+      return (await replica.handoverObstacle?.()) ?? (await nestedMountOf(running));
     },
     handOver({ target }) {
       const cancel = handover.signal;

@@ -1,32 +1,19 @@
 // Finds processes that could still write to a volume after its application has stopped. A lazy unmount would not notice them.
 import { constants } from "node:fs";
-import { readdir, readFile, readlink } from "node:fs/promises";
+import { readdir, readFile, readlink, realpath } from "node:fs/promises";
+import {
+  type MountInfo,
+  mountAt,
+  readMountsOf,
+  readOwnMounts,
+  showsPartOf,
+} from "../../../platform/linux/mount-table.ts";
 import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
-import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
-
-interface Mount {
-  readonly id: string;
-  readonly device: string;
-  /** The directory of the file system that is mounted. */
-  readonly root: string;
-}
+import { runCommand } from "../../../platform/runtime/process.ts";
 
 const readProc = (path: string): Promise<string> =>
   readFile(`/proc/${path}`, "utf8").catch(ifProcessHidden(""));
 const listProc = (path: string): Promise<string[]> => readdir(`/proc/${path}`).catch(ifProcessHidden([]));
-
-/** See proc_pid_mountinfo(5). For a process that has exited but not been reaped, the error is EINVAL. */
-async function mountsOf(pid: string): Promise<Mount[]> {
-  const text = await readProc(`${pid}/mountinfo`).catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code !== "EINVAL") throw cause;
-    return "";
-  });
-  return [...text.matchAll(/^(\d+) \d+ (\S+) (\S+)/gm)].map(([, id = "", device = "", root = ""]) => ({
-    id,
-    device,
-    root: root.replace(/\/?$/, "/"),
-  }));
-}
 
 /** Reads only what the kernel has in memory, because accessing another process's files could hang. */
 async function writesThrough(pid: string, mountIds: readonly string[]): Promise<boolean> {
@@ -41,25 +28,14 @@ async function writesThrough(pid: string, mountIds: readonly string[]): Promise<
 
 /** Returns a process that writes through a bind mount of the volume, or through its copy in another mount namespace. */
 async function writerOnOtherMount(mountPoint: string): Promise<string | null> {
-  const { stdout } = await runCommandOk([
-    "findmnt",
-    "--noheadings",
-    "--output",
-    "ID",
-    "--mountpoint",
-    mountPoint,
-  ]);
-  const ownId = stdout.trim().split(/\s+/).at(-1);
-  const own = (await mountsOf("self")).find(({ id }) => id === ownId);
-  if (own === undefined) throw new Error(`${mountPoint} is not mounted`);
-  const isOtherMount = ({ id, device, root }: Mount) =>
-    id !== own.id && device === own.device && root.startsWith(own.root);
+  const own = mountAt(await readOwnMounts(), await realpath(mountPoint));
+  const isOtherMount = (mount: MountInfo) => mount.id !== own.id && showsPartOf(own, mount);
   const idsByNamespace = new Map<string, readonly string[]>();
   for (const pid of (await listProc("")).filter((entry) => /^\d+$/.test(entry))) {
     const namespace = await readlink(`/proc/${pid}/ns/mnt`).catch(ifProcessHidden(null));
     if (namespace === null) continue;
     const ids =
-      idsByNamespace.get(namespace) ?? (await mountsOf(pid)).filter(isOtherMount).map(({ id }) => id);
+      idsByNamespace.get(namespace) ?? (await readMountsOf(pid)).filter(isOtherMount).map(({ id }) => id);
     idsByNamespace.set(namespace, ids);
     if (ids.length > 0 && (await writesThrough(pid, ids))) return pid;
   }

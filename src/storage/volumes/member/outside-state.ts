@@ -1,16 +1,18 @@
 // Finds state of an application that is not on its volume: in a process that has outlived the application's command, or on another
 // file system that is mounted inside the volume.
-import { realpath } from "node:fs/promises";
+import { readFile, readlink } from "node:fs/promises";
 import type { Failure } from "../../../core/outcome.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
-import { probeApplication } from "../../../platform/protocols/application-probe.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
-import { listMounts, mountsBelow } from "../shipping/nested-data.ts";
-import { volumeMemberLayout } from "./layout.ts";
+import { hasListener } from "../../../platform/linux/listening-ports.ts";
+import {
+  type MountInfo,
+  readMountsOf,
+  readOwnMounts,
+  showsPartOf,
+} from "../../../platform/linux/mount-table.ts";
+import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
+import { isVolatileFileSystem } from "../shipping/nested-data.ts";
 import type { VolumeHostTask } from "./mode.ts";
-
-/** A local connection is accepted or refused at once. */
-const PROBE_TIMEOUT_MS = 250;
 
 /** Call it only while the engine is stopped. */
 export async function strayListener({
@@ -18,8 +20,7 @@ export async function strayListener({
 }: Pick<VolumeHostTask, "engineAddress">): Promise<Failure | null> {
   if (engineAddress === undefined) return null;
   const { host, port } = engineAddress;
-  const settings = { probe: { kind: "tcp" }, port, probeTimeoutMs: PROBE_TIMEOUT_MS } as const;
-  if ((await probeApplication(settings, host, new AbortController().signal)) !== null) return null;
+  if (!(await hasListener(host, port))) return null;
   return {
     code: "PORT_IN_USE",
     definite: true,
@@ -29,26 +30,47 @@ export async function strayListener({
   };
 }
 
-/** Returns a check that lists the mounts only after they have changed. Kubernetes manages the mounts of claims. */
-export function nestedMountCheck(
-  { folder, takesEpoch }: VolumeHostTask,
-  signal: AbortSignal,
-): () => Promise<Failure | null> {
-  let last: { readonly table: string | null; readonly failure: Failure | null } | null = null;
-  return async () => {
-    if (takesEpoch === true) return null;
-    const table = await readText("/proc/self/mountinfo");
-    if (last?.table === table) return last.failure;
-    const { mountPoint } = volumeMemberLayout(await realpath(folder));
-    const targets = mountsBelow([mountPoint], await listMounts(signal)).join(", ");
-    const failure: Failure = {
-      code: "NESTED_MOUNT",
-      definite: true,
-      what: `what is mounted at ${targets} is not replicated`,
-      where: mountPoint,
-      next: "move that data into the volume, or mount it outside the volume",
-    };
-    last = { table, failure: targets === "" ? null : failure };
-    return last.failure;
+/** Returns the mounts of other file systems with persistent data that lie over or inside `volume`, at whatever path that is. */
+function mountsInside(volume: MountInfo, mounts: readonly MountInfo[]): MountInfo[] {
+  const byParent = Map.groupBy(mounts, ({ parentId }) => parentId);
+  const inside = new Set(mounts.filter((each) => showsPartOf(volume, each)));
+  for (const { id } of inside) for (const child of byParent.get(id) ?? []) inside.add(child);
+  return [...inside].filter((each) => !showsPartOf(volume, each) && !isVolatileFileSystem(each.type));
+}
+
+const namespaceOf = (pid: string): Promise<string | null> =>
+  readlink(`/proc/${pid}/ns/mnt`).catch(ifProcessHidden(null));
+
+/**
+ * Returns the mount tables of the namespaces that a process or its descendants have created. It does not scan the `stat` files,
+ * which can block while a process waits for the volume that this process serves.
+ */
+async function privateMountTables(ancestor: number): Promise<MountInfo[][]> {
+  const [pids, seen] = [new Set([String(ancestor)]), new Set([null, await namespaceOf("self")])];
+  const tables: MountInfo[][] = [];
+  for (const pid of pids) {
+    const children = await readFile(`/proc/${pid}/task/${pid}/children`, "utf8").catch(ifProcessHidden(""));
+    for (const child of children.match(/\d+/g) ?? []) pids.add(child);
+    const namespace = await namespaceOf(pid);
+    if (!seen.has(namespace)) tables.push(await readMountsOf(pid));
+    seen.add(namespace);
+  }
+  return tables;
+}
+
+/** The read-only mounts in an application's own namespace do not count, because its command makes them at every site. */
+export async function nestedMount(volume: MountInfo, enginePid: number): Promise<Failure | null> {
+  const shared = mountsInside(volume, await readOwnMounts());
+  const writable = (await privateMountTables(enginePid))
+    .flatMap((table) => mountsInside(volume, table))
+    .filter(({ options }) => !options.includes("ro"));
+  const points = new Set([...shared, ...writable].map(({ point }) => point));
+  if (points.size === 0) return null;
+  return {
+    code: "NESTED_MOUNT",
+    definite: true,
+    what: `what is mounted at ${[...points].join(", ")} is not replicated`,
+    where: volume.point,
+    next: "move that data into the volume, or mount it outside the volume",
   };
 }

@@ -5,6 +5,7 @@ import {
   type SiteProblem,
   warningProblem,
 } from "../../../core/failover/site-problem.ts";
+import type { Failure } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { formatMegabytes } from "../../../core/text/units.ts";
 import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
@@ -61,6 +62,10 @@ const nestedSubvolumeProblem = (message: string): SiteProblem =>
     "replace it with a plain directory ('cp -a --reflink' copies at no cost); live/ is mounted at member/disk in the agent's directory",
   );
 
+/** The application cannot start at a site whose port is in use, so a failover prefers another one. */
+const outsideStateProblem = ({ code, what, next }: Failure): SiteProblem =>
+  (code === "PORT_IN_USE" ? impairmentProblem : blockingProblem)(code, what, next);
+
 const lostImageProblem = (cause: string): SiteProblem =>
   impairmentProblem(
     "DISK_ERROR",
@@ -90,9 +95,7 @@ export function volumeProblems({
     ...(problem === null ? [] : [impairmentProblem("DISK_ERROR", problem.cause, problem.remedy)]),
     ...(lostImage === null ? [] : [lostImageProblem(lostImage)]),
     ...(trouble?.startsWith(`${NESTED} `) === true ? [nestedSubvolumeProblem(trouble)] : []),
-    ...(outsideState === undefined
-      ? []
-      : [blockingProblem(outsideState.code, outsideState.what, outsideState.next)]),
+    ...(outsideState === undefined ? [] : [outsideStateProblem(outsideState)]),
     ...(fileSystemErrors === 0 ? [] : [corruptionProblem(fileSystemErrors)]),
     ...(space === undefined ? [] : spaceProblems(space)),
     ...unreadable.map(unreadableSnapshotProblem),

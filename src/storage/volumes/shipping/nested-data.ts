@@ -11,6 +11,7 @@ export const SNAPSHOTS_DIRECTORY = ".outlast";
 /** File systems whose content does not survive a reboot anyway. */
 const VOLATILE =
   /^(?:tmpfs|ramfs|devtmpfs|devpts|proc|sysfs|cgroup2?|mqueue|hugetlbfs|nsfs|bpf|autofs|binfmt_misc|pstore|(?:debug|trace|security|config|efivar)fs|fusectl)$/;
+export const isVolatileFileSystem = (type: string): boolean => VOLATILE.test(type);
 
 const mountTable = z.object({
   filesystems: z.array(z.object({ target: z.string(), source: z.string().nullable(), fstype: z.string() })),
@@ -25,11 +26,11 @@ export async function listMounts(signal: AbortSignal): Promise<MountEntry[]> {
 }
 
 /** Returns the mount points of the file systems with persistent data. Pure. */
-export const mountsBelow = (directories: readonly string[], mounts: readonly MountEntry[]): string[] =>
+const mountsBelow = (directories: readonly string[], mounts: readonly MountEntry[]): string[] =>
   mounts
     .filter(
       ({ target, fstype }) =>
-        !VOLATILE.test(fstype) &&
+        !isVolatileFileSystem(fstype) &&
         directories.some((each) => target !== each && target.startsWith(each === "/" ? each : `${each}/`)),
     )
     .map(({ target }) => target);

@@ -16,7 +16,7 @@ import type {
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { type ManagedProcess, startProcess } from "../../../../src/platform/runtime/process.ts";
+import { type ManagedProcess, runCommandOk, startProcess } from "../../../../src/platform/runtime/process.ts";
 import { detachVolume, volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
 
 const PARIS = { name: "paris", address: "127.77.0.1" };
@@ -99,6 +99,13 @@ test("a killed site's engine resumes at the other site, and its divergent writes
   await paris.until("rome has everything", ({ standbys }) => standbys[0]?.state === "streaming");
   await using before = engine.client(PARIS);
   orThrow(await before.write("paid", "yes", soon()));
+
+  const nested = join(paris.side, "../disk/tablespace");
+  await runCommandOk(["mount", "--mkdir", "--bind", mkdtempSync(join(root, "outside-")), nested]);
+  const refused = await paris.perform({ kind: "checkpoint", isForSwitchover: true });
+  orThrow(await paris.perform({ kind: "checkpoint" })); // The synchronous set must still be confirmed.
+  await runCommandOk(["umount", nested]);
+  assert.equal(refused.kind === "done" ? null : refused.failure.code, "NESTED_MOUNT");
 
   orThrow(await rome.perform({ kind: "follow", source: null }));
   const late = await before.write("paid", "twice", AbortSignal.timeout(500));

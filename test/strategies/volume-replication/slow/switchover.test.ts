@@ -58,6 +58,10 @@ test("an asynchronous volume whose application failed to start twice can be swit
   assert.deepEqual(back, { ...MOVED, savedShutdowns: 2, isWarned: false, preserved: "", lost: 0 });
 });
 
+test("a switchover that would leave a nested mount behind is refused", { skip }, async () => {
+  assert.deepEqual(await results("volume", ["nested-mount"]), [{ code: 4, isNamed: true, hasMoved: false }]);
+});
+
 test("an agent that stops does not leave its application running", { skip }, async () => {
   assert.deepEqual(await results("volume", ["agent-stopped"]), [{ wasRunning: true, isRunning: false }]);
 });
