@@ -71,7 +71,11 @@ export function desiredInstall(options: DesiredInstallOptions): DesiredInstall {
   const isBalancerOnly = options.engine === null;
   const hasAgent = target.kind === "site" && !isBalancerOnly;
   const owner = isBalancerOnly || (hasAgent && !options.mountsDisk) ? options.account : null;
-  const units = buildSystemdUnits({ ...options, isBalancerOnly });
+  const units = buildSystemdUnits({
+    ...options,
+    isBalancerOnly,
+    runsApplication: options.mountsDisk && options.engine === "program",
+  });
   const spool = installedBackupDirectory(workload);
   const tunnel = defaultTunnelDirectory(workload);
   const inState = (path: string): DesiredDirectory[] =>

@@ -38,6 +38,8 @@ export interface SystemdUnitOptions {
   readonly account: string;
   /** Whether the data is on a volume that the agent mounts. Mounting needs root, so the account is then root. */
   readonly mountsDisk: boolean;
+  /** Whether the agent starts a user's application. */
+  readonly runsApplication?: boolean;
   /** Whether the plan has no workload. A site then has no agent, and a gateway no virtual IP. */
   readonly isBalancerOnly?: boolean;
   readonly hasTunnel?: boolean;
@@ -192,6 +194,22 @@ const AGENT_DIRECTIVES = [
 /** Linux requires this capability to map the host's root into a user namespace (user_namespaces(7)). */
 const ROOT_ENGINE_CAPABILITIES = ["CAP_SETFCAP"];
 
+/** An application may bind a low port and change its user. The agent must then signal it, and replicate that user's files. */
+const APPLICATION_CAPABILITIES = [
+  "CAP_NET_BIND_SERVICE",
+  "CAP_SETUID",
+  "CAP_SETGID",
+  "CAP_CHOWN",
+  "CAP_FOWNER",
+  "CAP_DAC_OVERRIDE",
+  "CAP_KILL",
+];
+
+const APPLICATION_DIRECTIVES = [
+  "# With User= and system call filters, systemd 257 drops this capability unless it is ambient.",
+  "AmbientCapabilities=CAP_SETUID",
+];
+
 const TUNNEL_DIRECTIVES = [
   "# Only the tunnel's process is signalled, so that wireguard-go keeps the links up across a restart.",
   "KillMode=process",
@@ -233,6 +251,7 @@ function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {
     account,
     hasBackups,
     mountsDisk,
+    runsApplication = false,
     isBalancerOnly = false,
   } = options;
   const balancer = (description: string, user: string, ...capabilities: string[]): SystemdUnit => ({
@@ -284,8 +303,9 @@ function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {
     capabilities: [
       ...FIREWALL_CAPABILITIES,
       ...(mountsDisk ? ["CAP_SYS_ADMIN", ...ROOT_ENGINE_CAPABILITIES] : []),
+      ...(runsApplication ? APPLICATION_CAPABILITIES : []),
     ],
-    directives: AGENT_DIRECTIVES,
+    directives: [...AGENT_DIRECTIVES, ...(runsApplication ? APPLICATION_DIRECTIVES : [])],
     hardening: mountsDisk ? HARDENING_OF_MOUNTS : hardening("yes"),
   });
   const backups = unitText(options, {
