@@ -258,6 +258,12 @@ export const VOLUME_ERRORS = {
       "The replica cannot be promoted in this epoch, because it has already seen another primary in the same or a higher epoch, or was found in this epoch to have lost flushed writes.",
     remedy: "Leave it as a secondary, or promote it with an epoch higher than any used before.",
   },
+  VOLUME_RESTART_PENDING: {
+    exitCodes: [],
+    meaning:
+      "The agent was reloaded with a changed plan, but the volume or the application on it still runs with the earlier settings. `outlast status` warns of this.",
+    remedy: "Run `systemctl restart outlast-agent` at one site after another, the primary last.",
+  },
   VOLUME_SECRET: {
     exitCodes: [2],
     meaning: "The shared secret for volume replication is missing or has an invalid length or format.",

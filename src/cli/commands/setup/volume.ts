@@ -11,7 +11,7 @@ import { printLine } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { type ExporterTask, startExporter } from "../../../storage/volumes/claims/exporter.ts";
 import { startVolumeHost } from "../../../storage/volumes/member/host.ts";
-import type { VolumeHostTask } from "../../../storage/volumes/member/mode.ts";
+import type { VolumeHostTask } from "../../../storage/volumes/member/host-task.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
 import {
   callVolumeServer,

@@ -16,6 +16,7 @@ import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { RpcError } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { callVolumeHost, HANDOVER_SEND_MS, HANDOVER_STOP_MS } from "./host-api.ts";
+import type { VolumeHostTask } from "./host-task.ts";
 import type { VolumeMode } from "./mode.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { volumeIdentityOf } from "./peers.ts";
@@ -48,11 +49,16 @@ export function attachVolumeMember(
   { member, plan }: ReplicatedMemberSpec,
   engine: ReplicatedMember,
   bootstrapEngine: ReplicatedMember["perform"],
+  plannedTask: VolumeHostTask,
   { clock, cacheDirectory, progress, mode, volume }: VolumeEngineOptions,
 ): ReplicatedMember {
   const directory = member.memberDirectory;
   const layout = volumeMemberLayout(directory);
-  const { hostStatus: look, observe, observeEngine } = localVolumeObserver(member, engine, clock);
+  const {
+    hostStatus: look,
+    observe,
+    observeEngine,
+  } = localVolumeObserver(member, engine, plannedTask, clock);
   /** The acknowledgement rule that takes effect once the epoch is recorded. */
   let pendingAcknowledgement: SyncStandbyConfig | null = null;
 
@@ -114,7 +120,12 @@ export function attachVolumeMember(
   ): Promise<Outcome<ActionProof>> {
     if (epoch === undefined) throw new RangeError("promoting a volume requires an epoch");
     pendingAcknowledgement = acknowledgement;
-    const outcome = await callVolumeHost(directory, "begin", { epoch, isLossAccepted }, signal);
+    const outcome = await callVolumeHost(
+      directory,
+      "begin",
+      { epoch, isLossAccepted, engine: plannedTask.engine },
+      signal,
+    );
     if (outcome.kind !== "done") return outcome;
     let waitReason = "it has not responded yet";
     for (;;) {

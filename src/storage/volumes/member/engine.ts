@@ -8,13 +8,14 @@ import { type Plan, VOLUME_PORT, type VolumeSpec } from "../../../core/plan/plan
 import type {
   Engine,
   EngineChecks,
+  EngineInstallation,
   MemberSpec,
   ReplicatedMember,
 } from "../../../engines/contracts/engine.ts";
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { outlastCommand } from "../../../platform/runtime/process.ts";
-import type { VolumeHostTask } from "./mode.ts";
+import type { VolumeHostTask } from "./host-task.ts";
 import { memberOnVolume, volumeMemberLayout } from "./layout.ts";
 import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from "./peers.ts";
 import { remoteVolumeObserver } from "./observe.ts";
@@ -29,6 +30,10 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
   const { mode, volume } = options;
   if (replication === undefined) throw new RangeError(`${engine.kind} has no primary`);
   const { checks } = replication;
+  const hostTask = (installed: EngineInstallation, member: MemberSpec, plan: Plan): VolumeHostTask => {
+    const { stopGraceMs: _volumes, ...task } = engine.launch(installed, memberOnVolume(member), plan);
+    return hostTaskOf(member, plan, volume, task);
+  };
   return {
     kind: engine.kind,
     client: engine.client,
@@ -37,14 +42,8 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
       return tools.kind === "done" ? await engine.provision(version, signal) : tools;
     },
     launch(installed, member, plan) {
-      const { stopGraceMs: _volumes, ...task } = engine.launch(installed, memberOnVolume(member), plan);
       return {
-        argv: outlastCommand(
-          "volume",
-          "host",
-          "--task",
-          JSON.stringify(hostTaskOf(member, plan, volume, task)),
-        ),
+        argv: outlastCommand("volume", "host", "--task", JSON.stringify(hostTask(installed, member, plan))),
         env: {},
         stopGraceMs: HOST_STOP_MS,
       };
@@ -75,7 +74,14 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
           });
           return await bootstrapMember.perform(action, signal);
         };
-        return attachVolumeMember(spec, replication.attach({ ...spec, member }), bootstrapEngine, options);
+        const plannedTask = hostTask(spec.installed, { ...spec.member, clusterState: "existing" }, spec.plan);
+        return attachVolumeMember(
+          spec,
+          replication.attach({ ...spec, member }),
+          bootstrapEngine,
+          plannedTask,
+          options,
+        );
       },
     },
   };

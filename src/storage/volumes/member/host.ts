@@ -28,8 +28,10 @@ import { type ManagedProcess, signalProcess, startProcess } from "../../../platf
 import { beginShutdown } from "./engine-shutdown.ts";
 import { type StoppingEngine, volumeHandover } from "./handover.ts";
 import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
-import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
+import type { VolumeHostTask } from "./host-task.ts";
+import type { MountedVolume, VolumeHostContext } from "./mode.ts";
 import { nestedMount, strayListener } from "./outside-state.ts";
+import { volumeHostSettings } from "./pending-restart.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
@@ -41,6 +43,7 @@ export interface VolumeHost extends AsyncDisposable {
 
 interface RunningEngine {
   readonly epoch: number;
+  readonly command: VolumeHostTask["engine"];
   readonly child: ManagedProcess;
   readonly mount: MountedVolume;
   readonly mountInfo: MountInfo;
@@ -124,10 +127,10 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   /** Signals the running engine, which from now on counts as stopped. */
   function signalEngine(): StoppingEngine | null {
     if (running === null) return null;
-    const { child, mount } = running;
+    const { command, child, mount } = running;
     running = null;
     acknowledgement = NO_ACKNOWLEDGEMENT;
-    return { ...beginShutdown(child, task.engine.stopSignal ?? "SIGTERM", clock), mount };
+    return { ...beginShutdown(child, command.stopSignal ?? "SIGTERM", clock), mount };
   }
 
   async function stopEngine(): Promise<void> {
@@ -142,7 +145,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     return serialize(action);
   }
 
-  async function begin(promotion: VolumePromotion): Promise<Outcome> {
+  async function begin(promotion: VolumePromotion, command: VolumeHostTask["engine"]): Promise<Outcome> {
     const { epoch } = promotion;
     if (running?.epoch === epoch && replica.status().role === "leads") return done(undefined);
     await stopEngine();
@@ -156,7 +159,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
       await readOwnMounts(),
       await realpath(volumeMemberLayout(memberDirectory).mountPoint),
     );
-    const { argv, env, inheritsEnvironment } = task.engine;
+    const { argv, env, inheritsEnvironment } = command;
     const child = await startProcess(task.takesEpoch === true ? [...argv, "--epoch", String(epoch)] : argv, {
       env,
       inheritsEnvironment,
@@ -164,7 +167,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     });
     const stat = await readText(`/proc/${child.pid}/stat`);
     await writeFileAtomic(engineFile, `${bootId()}\n${stat ?? ""}`);
-    running = { epoch, child, mount, mountInfo, isServing: false };
+    running = { epoch, command, child, mount, mountInfo, isServing: false };
     void child.exited.then(() => {
       if (running?.child === child) exitReason.resolve("the database exited");
     });
@@ -202,11 +205,13 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
         replica: status,
         engine,
         acknowledgement,
+        settings: volumeHostSettings(task, running?.command),
         ...fileSystemStatus(),
         ...(outsideState !== null && { outsideState }),
       });
     },
-    begin: (promotion) => serialize(() => asOutcome(() => begin(promotion))),
+    begin: ({ engine = task.engine, ...promotion }) =>
+      serialize(() => asOutcome(() => begin(promotion, engine))),
     serve: (input) => serialize(() => serve(input.acknowledgement)),
     follow: ({ sealed }) =>
       interruptHandover(async () => {

@@ -1,13 +1,13 @@
 // The interface that separates synchronous from asynchronous volumes. All other code for a member on a volume is
 // shared.
 import type { Failure, Outcome, OutlastError } from "../../../core/outcome.ts";
-import type { SyncStandbyConfig, ActionProof, LaunchSpec } from "../../../engines/contracts/engine.ts";
+import type { SyncStandbyConfig, ActionProof } from "../../../engines/contracts/engine.ts";
 import type { SystemToolName } from "../../../platform/provisioning/system-tools.ts";
 import type { VolumeIdentity } from "../replica-directory.ts";
 import type { VolumePromotion, VolumeReplicaStatus } from "./host-api.ts";
+import type { VolumeHostTask } from "./host-task.ts";
 import type { VolumeMemberLayout } from "./layout.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import type { ReplicaAddress } from "../synchronous/replica.ts";
 
 export interface VolumeMode {
   /** Returns the reason why this host cannot run such a volume; null if no requirement is known to be missing. */
@@ -66,29 +66,6 @@ export interface MountedVolume extends AsyncDisposable {
   flush?(): Promise<unknown>;
   /** Whether the file system has stopped accepting writes after an error, although it is mounted read-write. */
   hasAborted(): Promise<boolean>;
-}
-
-/** Passed as JSON on the command line. */
-export interface VolumeHostTask {
-  /** The member's directory. */
-  readonly folder: string;
-  readonly name: string;
-  readonly bytes: number;
-  readonly listen: ReplicaAddress;
-  readonly other: ReplicaAddress;
-  /** Present with asynchronous replication, which sends snapshots to each of `others`. */
-  readonly copies?: {
-    readonly everyMs: number;
-    readonly site: string;
-    readonly others: readonly (ReplicaAddress & { readonly name: string })[];
-  };
-  /** The file with the sites' shared secret. The agent writes it as soon as it has the secret. */
-  readonly secretFile: string;
-  readonly engine: Pick<LaunchSpec, "argv" | "env" | "inheritsEnvironment" | "stopSignal">;
-  /** The engine's command takes `--epoch N`. */
-  readonly takesEpoch?: true;
-  /** Where a user's application listens. A listener there while it is stopped has escaped from its command, as a daemon does. */
-  readonly engineAddress?: ReplicaAddress;
 }
 
 export interface VolumeHostContext {

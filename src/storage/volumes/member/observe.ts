@@ -13,6 +13,8 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { queryPeerStatus } from "../synchronous/peer-status.ts";
 import { queryVolumeHostStatus, type VolumeHostStatus } from "./host-api.ts";
+import type { VolumeHostTask } from "./host-task.ts";
+import { pendingRestartProblems } from "./pending-restart.ts";
 import { secondaryObservation, primaryObservation, blockedFlushObservation } from "./replication-view.ts";
 import { volumePeerOf, volumeSecretFile } from "./peers.ts";
 
@@ -65,6 +67,7 @@ interface LocalVolumeObserver extends Pick<ReplicatedMember, "observe"> {
 export function localVolumeObserver(
   member: MemberSpec,
   engine: ReplicatedMember,
+  plannedTask: VolumeHostTask,
   clock: Clock,
 ): LocalVolumeObserver {
   const peerOf = (host: VolumeHostStatus) => volumePeerOf(member, host.replica.source);
@@ -76,11 +79,21 @@ export function localVolumeObserver(
     const sinceMs = clock.nowMs();
     const host = await hostStatus(signal);
     if (host === null) return { kind: "unknown", reason: "the volume process does not respond", sinceMs };
+    const withPending = (observation: MemberObservation): MemberObservation => {
+      const pending = pendingRestartProblems(host.settings, plannedTask);
+      return pending.length === 0
+        ? observation
+        : { ...observation, problems: [...(observation.problems ?? []), ...pending] };
+    };
     if (host.engine !== "serves")
-      return { kind: "known", value: secondaryObservation(host, peerOf(host)), atMs: clock.nowMs() };
+      return {
+        kind: "known",
+        value: withPending(secondaryObservation(host, peerOf(host))),
+        atMs: clock.nowMs(),
+      };
     const observed = await observeEngine(host, signal);
     if (observed.kind === "unknown") return observed;
-    return { ...observed, value: primaryObservation(observed.value, host, peerOf(host)) };
+    return { ...observed, value: withPending(primaryObservation(observed.value, host, peerOf(host))) };
   }
 
   /**

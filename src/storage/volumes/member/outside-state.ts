@@ -12,7 +12,7 @@ import {
 } from "../../../platform/linux/mount-table.ts";
 import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { isVolatileFileSystem } from "../shipping/nested-data.ts";
-import type { VolumeHostTask } from "./mode.ts";
+import type { VolumeHostTask } from "./host-task.ts";
 
 /** Call it only while the engine is stopped. */
 export async function strayListener({

@@ -1,0 +1,48 @@
+// Compares the settings that a volume host uses with those of the agent's plan. The host outlives a reload of the agent. Pure.
+import { isDeepStrictEqual } from "node:util";
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import type { VolumeHostTask } from "./host-task.ts";
+
+/** The settings that a changed plan can affect. */
+export interface VolumeHostSettings extends Pick<VolumeHostTask, "other" | "copies" | "engineAddress"> {
+  /** Present while the engine runs. Each start takes its command from the agent. */
+  readonly engine?: Pick<VolumeHostTask["engine"], "argv" | "stopSignal">;
+}
+
+export const volumeHostSettings = (
+  { other, copies, engineAddress }: VolumeHostTask,
+  running: VolumeHostTask["engine"] | undefined,
+): VolumeHostSettings => ({
+  other,
+  ...(copies && { copies }),
+  ...(engineAddress && { engineAddress }),
+  ...(running && {
+    engine: { argv: running.argv, ...(running.stopSignal && { stopSignal: running.stopSignal }) },
+  }),
+});
+
+/** `used` is absent if the volume host is of an earlier release. */
+export function pendingRestartProblems(
+  used: VolumeHostSettings | undefined,
+  planned: VolumeHostTask,
+): SiteProblem[] {
+  if (used === undefined) return [];
+  // Only a user's application has its command in the plan.
+  const engine = planned.engineAddress === undefined ? undefined : used.engine;
+  const compared = {
+    "the application's command": [engine?.argv, engine && planned.engine.argv],
+    "the application's stop signal": [engine?.stopSignal, engine && planned.engine.stopSignal],
+    "the application's port": [used.engineAddress?.port, planned.engineAddress?.port],
+    "the snapshot interval": [used.copies?.everyMs, planned.copies?.everyMs],
+    "the list of data sites": [used.copies?.others ?? used.other, planned.copies?.others ?? planned.other],
+  };
+  const changed = Object.entries(compared).filter(([, [before, now]]) => !isDeepStrictEqual(before, now));
+  if (changed.length === 0) return [];
+  return [
+    warningProblem(
+      "VOLUME_RESTART_PENDING",
+      `a change of the plan is not in effect at this site: ${changed.map(([name]) => name).join(", ")}`,
+      "run 'systemctl restart outlast-agent' at this site, which switches over first if it is the primary",
+    ),
+  ];
+}
