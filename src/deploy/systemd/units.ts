@@ -194,7 +194,7 @@ const AGENT_DIRECTIVES = [
 /** Linux requires this capability to map the host's root into a user namespace (user_namespaces(7)). */
 const ROOT_ENGINE_CAPABILITIES = ["CAP_SETFCAP"];
 
-/** An application may bind a low port and change its user. The agent must then signal it, and replicate that user's files. */
+/** An application may bind a low port and change its user. The agent must then signal it, see its open files, and replicate that user's files. */
 const APPLICATION_CAPABILITIES = [
   "CAP_NET_BIND_SERVICE",
   "CAP_SETUID",
@@ -203,6 +203,7 @@ const APPLICATION_CAPABILITIES = [
   "CAP_FOWNER",
   "CAP_DAC_OVERRIDE",
   "CAP_KILL",
+  "CAP_SYS_PTRACE",
 ];
 
 const APPLICATION_DIRECTIVES = [

@@ -199,8 +199,11 @@ export type ReplicationAction =
     }
   /** Running primary: makes a small commit as a liveness check. `here` waits for no standby. */
   | { readonly kind: "commit"; readonly acknowledged: "here" | "as configured" }
-  /** Running primary: flushes its memory to disk, so that a shutdown is quick. For a switchover, it fails if the target would lack data. */
-  | { readonly kind: "checkpoint"; readonly isForSwitchover?: true }
+  /**
+   * Running primary: flushes its memory to disk, so that a shutdown is quick. For a `switchover`, it fails if the target would lack
+   * data. A refusal of one that is "unavoidable", because this site is stopping, leads to a failover.
+   */
+  | { readonly kind: "checkpoint"; readonly switchover?: "optional" | "unavoidable" }
   /** Running: shuts down cleanly, with its log flushed. */
   | { readonly kind: "stop" }
   /** Stopped: replaces its data with a full clone of the source. */

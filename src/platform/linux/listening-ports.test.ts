@@ -25,6 +25,20 @@ test("a listener counts only on its own address, and is not contacted", async ()
   using _freeAgain = await listen({ host: "127.0.0.3", port });
 });
 
+test("listeners are found in every form of address", async () => {
+  for (const [bound, host, expected] of [
+    ["0.0.0.0", "127.0.0.2", true],
+    ["::ffff:127.0.0.2", "127.0.0.2", true],
+    ["::ffff:127.0.0.3", "127.0.0.2", false],
+    ["::1", "0:0::1", true],
+    ["::", "::1", true],
+    ["0.0.0.0", "::1", false],
+  ] as const) {
+    using listener = await listen({ host: bound });
+    assert.equal(await hasListener(host, listener.port), expected, `${bound} for ${host}`);
+  }
+});
+
 test("a listener on [::] counts for IPv4 unless it is for IPv6 only", async () => {
   for (const ipv6Only of [false, true]) {
     using listener = await listen({ host: "::", ipv6Only });

@@ -343,7 +343,9 @@ test("a writable mount in the application's own namespace refuses a switchover",
   const outside = mkdtempSync("/var/tmp/outlast-outside-");
   undo.defer(() => rmSync(outside, { recursive: true }));
   const mounts = `cd "$0"/outlast-volume-host-*/disk && mount -m --bind "$0" data && mount -m -o bind,ro "$0" settings && touch "$0/ready" && exec sleep 600`;
-  const argv = ["sh", "-c", 'unshare --mount sh -c "$0" "$1"; true', mounts, outside];
+  // A worker's child belongs to a thread other than the main one.
+  const spawn = `require("node:child_process").spawnSync("unshare", ${JSON.stringify(["--mount", "sh", "-c", mounts, outside])})`;
+  const argv = [process.execPath, "-e", "new worker_threads.Worker(process.argv[1], { eval: true })", spawn];
   const { promote, obstacle } = await site(undo, false, outside, argv);
   await promote(1);
   await until("the application runs", WITHIN_MS, () => existsSync(join(outside, "ready")));

@@ -8,7 +8,7 @@ import type { Plan } from "../../../src/core/plan/plan.ts";
 import { fetchFailoverHistory } from "../../../src/failover/client/history.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { isProcessRunning, parseProcessIdentity } from "../../../src/platform/runtime/process-identity.ts";
-import { runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { outlastCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../support/rig/agents.ts";
 import { runRigDrill } from "../../support/rig/rig-drill.ts";
 import { isolateRigSite, reconnectRigSite } from "../../support/rig/sites.ts";
@@ -118,10 +118,29 @@ async function stopAgent(agents: RigAgents) {
   return { wasRunning, isRunning: isRunning() };
 }
 
+const MOUNT_INSIDE = "mkdir -p outside && mount --mkdir --bind outside disk/nested";
+
+/** A refusal would only turn this switchover into a failover. */
+async function stopAgentWithNestedMount(agents: RigAgents) {
+  const { primary } = await agents.untilHealthy(60_000);
+  await writeFile(shutdownFile, String(SHUTDOWN_MS.saves));
+  await outputAt(primary, MOUNT_INSIDE);
+  const pid = await agentPidAt(primary);
+  process.kill(Number(pid), "SIGTERM");
+  await until("the agent has exited", 90_000, () => !existsSync(`/proc/${pid}/cwd`));
+  const target = primary === "paris" ? "frankfurt" : "paris";
+  return {
+    savedShutdowns: (await outputAt(target, "find disk -name shutdowns -exec cat {} +")).length,
+    isWarned: readFileSync(join(directory, primary, "member.log"), "utf8").includes(
+      "disk/nested is not replicated",
+    ),
+  };
+}
+
 async function switchOverWithNestedMount(agents: RigAgents) {
   const { primary } = await agents.untilHealthy(60_000);
   await writeFile(shutdownFile, "0");
-  await outputAt(primary, "mkdir outside && mount --mkdir --bind outside disk/nested");
+  await outputAt(primary, MOUNT_INSIDE);
   const target = primary === "paris" ? "frankfurt" : "paris";
   const { code, stdout, stderr } = await agents.runCli(primary, "switchover", "--to", target);
   return {
@@ -134,11 +153,21 @@ async function switchOverWithNestedMount(agents: RigAgents) {
 const OTHER_SCENARIOS: Record<string, (agents: RigAgents) => Promise<object>> = {
   "agent-stopped": stopAgent,
   "nested-mount": switchOverWithNestedMount,
+  "stopped-with-nested-mount": stopAgentWithNestedMount,
 };
 
 await runRigDrill(
   directory,
-  { frontend: false, listRole: [], example: "any-program", readHostname: false, change: withApplication },
+  {
+    frontend: false,
+    listRole: [],
+    example: "any-program",
+    readHostname: false,
+    change: withApplication,
+    ...(scenarios.includes("stopped-with-nested-mount") && {
+      agentCommand: (...args: string[]) => outlastCommand("agent", ...args, "--switchover-on-stop"),
+    }),
+  },
   async (agents) => {
     const results = [];
     for (const scenario of scenarios)

@@ -18,6 +18,7 @@ import { epochOfWorkflowId, type WorkflowStore } from "./store.ts";
 import type { MemberActions } from "../member/actions.ts";
 import { type AgentMetadataFile, describeAttachment } from "../member/metadata.ts";
 import { reinitialiseStepPerformers } from "./reinitialise-steps.ts";
+import { AGENT_STOPPING } from "./switchover-on-stop.ts";
 
 export interface StepContext extends LostSitesContext {
   readonly site: string;
@@ -166,7 +167,8 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     },
     checkpoint: {
       checkCompletion: epochSwapStep.checkCompletion,
-      perform: async () => {
+      perform: async (_step, { reason }) => {
+        const switchover = reason === AGENT_STOPPING ? "unavoidable" : "optional";
         const refusal = await awaitSwitchoverReady();
         if (refusal !== null) return { refused: refusal };
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
@@ -177,7 +179,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
             intervalMs: HANDOVER_POLL_MS,
             signal: AbortSignal.any([signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]),
           },
-          (cancelSignal) => member.perform({ kind: "checkpoint", isForSwitchover: true }, cancelSignal),
+          (cancelSignal) => member.perform({ kind: "checkpoint", switchover }, cancelSignal),
         );
         return outcome.kind === "done" ? proof(outcome.value.what) : { refused: outcome.failure.what };
       },

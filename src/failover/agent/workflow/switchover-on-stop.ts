@@ -21,6 +21,8 @@ export interface SwitchoverOnStopOptions {
   readonly log: Pick<Log, "info" | "warning">;
 }
 
+/** The reason with which the switchover is recorded. */
+export const AGENT_STOPPING = "the agent is stopping";
 /** A refusal may pass, for example when another workflow ends. */
 const RETRY_FOR_MS = 10_000;
 const RETRY_EVERY_MS = 1_000;
@@ -32,7 +34,7 @@ const POLL_MS = 100;
 /** Returns null once the switchover is done, and otherwise the reason why it is not. */
 async function attempt(options: SwitchoverOnStopOptions, deadlineMs: number): Promise<string | null> {
   const { site, workflows, clock } = options;
-  const request = { kind: "switchover", by: `agent of ${site}`, reason: "the agent is stopping" } as const;
+  const request = { kind: "switchover", by: `agent of ${site}`, reason: AGENT_STOPPING } as const;
   let workflow = await workflows.begin(request, null);
   if ("refused" in workflow) return workflow.refused;
   while (workflow.ended === null) {

@@ -120,12 +120,9 @@ export function attachVolumeMember(
   ): Promise<Outcome<ActionProof>> {
     if (epoch === undefined) throw new RangeError("promoting a volume requires an epoch");
     pendingAcknowledgement = acknowledgement;
-    const outcome = await callVolumeHost(
-      directory,
-      "begin",
-      { epoch, isLossAccepted, engine: plannedTask.engine },
-      signal,
-    );
+    const { engine: command, engineAddress } = plannedTask;
+    const application = { engine: command, ...(engineAddress && { engineAddress }) };
+    const outcome = await callVolumeHost(directory, "begin", { epoch, isLossAccepted, application }, signal);
     if (outcome.kind !== "done") return outcome;
     let waitReason = "it has not responded yet";
     for (;;) {
@@ -225,8 +222,11 @@ export function attachVolumeMember(
       case "checkpoint": {
         // This is the last step at which a switchover can be refused without an outage.
         const failure =
-          action.isForSwitchover === true ? await callVolumeHost(directory, "hurry", {}, signal) : null;
-        if (failure === null) return await checkpoint(action, signal);
+          action.switchover === undefined ? null : await callVolumeHost(directory, "hurry", {}, signal);
+        // A failover would leave the mount behind too, and the volume's latest writes with it.
+        const isAccepted = action.switchover === "unavoidable" && failure?.code === "NESTED_MOUNT";
+        if (isAccepted) progress(`warning: switching over although ${failure.what}`);
+        if (failure === null || isAccepted) return await checkpoint(action, signal);
         return { kind: "failed", failure: { ...failure, what: `${failure.what}; ${failure.next}` } };
       }
       case "keep":

@@ -1,4 +1,5 @@
 // Unmounts a volume once its engine has stopped and, in a switchover, sends its final state to the next primary.
+import type { Failure } from "../../../core/outcome.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
 import { FAILED_HANDOVER, type HandoverResult } from "../../../engines/contracts/replication.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -9,10 +10,11 @@ import type { VolumeHostTask } from "./host-task.ts";
 import type { HostedReplica, MountedVolume, VolumeHostContext } from "./mode.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { endWrites } from "./other-writers.ts";
-import { strayListener } from "./outside-state.ts";
 
 export interface StoppingEngine extends EngineShutdown {
   readonly mount: MountedVolume;
+  /** Call it once the engine has ended (outside-state.ts). */
+  readonly findOutsideState: () => Promise<Failure | null>;
 }
 
 export interface VolumeHandover {
@@ -85,13 +87,13 @@ export function volumeHandover(
   }
 
   /** Returns why the volume may lack what the stopped engine was to save, or null. */
-  async function finishWrites({ ended, mount }: StoppingEngine): Promise<string | null> {
+  async function finishWrites({ ended, mount, findOutsideState }: StoppingEngine): Promise<string | null> {
     const hasSucceeded = await ended;
     try {
       const writer = await endWrites(volumeMemberLayout(task.folder).mountPoint);
       await mount.flush?.();
-      const listener = await strayListener(task);
-      if (listener !== null) return `${listener.what}; ${listener.next}`;
+      const outside = await findOutsideState();
+      if (outside !== null) return `${outside.what}; ${outside.next}`;
       return hasSucceeded
         ? writer
         : "the application failed while it shut down, or its start command did not wait for all its processes and exit with 0";

@@ -13,7 +13,7 @@ import type { AsyncReplicaStatus } from "../asynchronous/replica.ts";
 import type { SyncReplicaStatus } from "../synchronous/replica.ts";
 import type { HandoverResult } from "../../../engines/contracts/replication.ts";
 import { volumeMemberLayout } from "./layout.ts";
-import type { VolumeHostTask } from "./host-task.ts";
+import type { HostedApplication } from "./host-task.ts";
 import type { VolumeHostSettings } from "./pending-restart.ts";
 
 /** The optional fields are present only with asynchronous replication. */
@@ -74,9 +74,9 @@ export interface VolumeHostMethods {
   look: { input: Record<string, never>; output: HostStatusMessage };
   /**
    * Promotes the replica and starts the engine. Until `serve`, flushes do not wait for the peer, since no client is
-   * admitted. `engine` replaces the command with which this process was started, because the plan may have changed since.
+   * admitted. `application` replaces the one with which this process was started, because the plan may have changed since.
    */
-  begin: { input: VolumePromotion & Partial<Pick<VolumeHostTask, "engine">>; output: Outcome };
+  begin: { input: VolumePromotion & { application?: HostedApplication }; output: Outcome };
   serve: { input: { acknowledgement: SyncStandbyConfig }; output: Outcome };
   /** Stops the engine if it is running, and demotes the replica. If `sealed`, the peer cannot modify this replica. */
   follow: { input: { sealed: boolean }; output: null };

@@ -24,3 +24,5 @@ export interface VolumeHostTask {
   /** Where a user's application listens. A listener there while it is stopped has escaped from its command, as a daemon does. */
   readonly engineAddress?: ReplicaAddress;
 }
+
+export type HostedApplication = Pick<VolumeHostTask, "engine" | "engineAddress">;

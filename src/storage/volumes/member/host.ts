@@ -28,7 +28,7 @@ import { type ManagedProcess, signalProcess, startProcess } from "../../../platf
 import { beginShutdown } from "./engine-shutdown.ts";
 import { type StoppingEngine, volumeHandover } from "./handover.ts";
 import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
-import type { VolumeHostTask } from "./host-task.ts";
+import type { HostedApplication, VolumeHostTask } from "./host-task.ts";
 import type { MountedVolume, VolumeHostContext } from "./mode.ts";
 import { nestedMount, strayListener } from "./outside-state.ts";
 import { volumeHostSettings } from "./pending-restart.ts";
@@ -43,7 +43,6 @@ export interface VolumeHost extends AsyncDisposable {
 
 interface RunningEngine {
   readonly epoch: number;
-  readonly command: VolumeHostTask["engine"];
   readonly child: ManagedProcess;
   readonly mount: MountedVolume;
   readonly mountInfo: MountInfo;
@@ -55,7 +54,11 @@ const POLL_MS = 50;
 const FILE_SYSTEM_POLL_MS = 1_000;
 const OUTSIDE_STATE_POLL_MS = 3_000;
 
-export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostContext): Promise<VolumeHost> {
+export async function startVolumeHost(
+  initialTask: VolumeHostTask,
+  context: VolumeHostContext,
+): Promise<VolumeHost> {
+  let task = initialTask;
   const { folder: memberDirectory } = task;
   const { clock, signal } = context;
   const mode = await loadVolumeMode(task.copies !== undefined);
@@ -127,10 +130,15 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
   /** Signals the running engine, which from now on counts as stopped. */
   function signalEngine(): StoppingEngine | null {
     if (running === null) return null;
-    const { command, child, mount } = running;
+    const engine = running;
+    const { child, mount } = engine;
     running = null;
     acknowledgement = NO_ACKNOWLEDGEMENT;
-    return { ...beginShutdown(child, command.stopSignal ?? "SIGTERM", clock), mount };
+    return {
+      ...beginShutdown(child, task.engine.stopSignal ?? "SIGTERM", clock),
+      mount,
+      findOutsideState: async () => (await strayListener(task)) ?? (await nestedMountOf(engine)),
+    };
   }
 
   async function stopEngine(): Promise<void> {
@@ -145,11 +153,12 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     return serialize(action);
   }
 
-  async function begin(promotion: VolumePromotion, command: VolumeHostTask["engine"]): Promise<Outcome> {
+  async function begin(promotion: VolumePromotion, application?: HostedApplication): Promise<Outcome> {
     const { epoch } = promotion;
     if (running?.epoch === epoch && replica.status().role === "leads") return done(undefined);
     await stopEngine();
     await replica.demote(true); // sealed: if a newer epoch begins, wait for the agent's instruction
+    task = { ...task, ...application };
     outsideState = await strayListener(task);
     if (outsideState !== null) return { kind: "failed", failure: outsideState };
     const outcome = await replica.promote(promotion);
@@ -159,7 +168,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
       await readOwnMounts(),
       await realpath(volumeMemberLayout(memberDirectory).mountPoint),
     );
-    const { argv, env, inheritsEnvironment } = command;
+    const { argv, env, inheritsEnvironment } = task.engine;
     const child = await startProcess(task.takesEpoch === true ? [...argv, "--epoch", String(epoch)] : argv, {
       env,
       inheritsEnvironment,
@@ -167,7 +176,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     });
     const stat = await readText(`/proc/${child.pid}/stat`);
     await writeFileAtomic(engineFile, `${bootId()}\n${stat ?? ""}`);
-    running = { epoch, command, child, mount, mountInfo, isServing: false };
+    running = { epoch, child, mount, mountInfo, isServing: false };
     void child.exited.then(() => {
       if (running?.child === child) exitReason.resolve("the database exited");
     });
@@ -205,13 +214,12 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
         replica: status,
         engine,
         acknowledgement,
-        settings: volumeHostSettings(task, running?.command),
+        settings: volumeHostSettings(task, running !== null),
         ...fileSystemStatus(),
         ...(outsideState !== null && { outsideState }),
       });
     },
-    begin: ({ engine = task.engine, ...promotion }) =>
-      serialize(() => asOutcome(() => begin(promotion, engine))),
+    begin: ({ application, ...promotion }) => serialize(() => asOutcome(() => begin(promotion, application))),
     serve: (input) => serialize(() => serve(input.acknowledgement)),
     follow: ({ sealed }) =>
       interruptHandover(async () => {

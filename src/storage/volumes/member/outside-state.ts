@@ -1,6 +1,6 @@
 // Finds state of an application that is not on its volume: in a process that has outlived the application's command, or on another
 // file system that is mounted inside the volume.
-import { readFile, readlink } from "node:fs/promises";
+import { readdir, readFile, readlink } from "node:fs/promises";
 import type { Failure } from "../../../core/outcome.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { hasListener } from "../../../platform/linux/listening-ports.ts";
@@ -46,13 +46,18 @@ const namespaceOf = (pid: string): Promise<string | null> =>
  * which can block while a process waits for the volume that this process serves.
  */
 async function privateMountTables(ancestor: number): Promise<MountInfo[][]> {
-  const [pids, seen] = [new Set([String(ancestor)]), new Set([null, await namespaceOf("self")])];
+  const [pids, seen] = [new Set([String(ancestor)]), new Set([await namespaceOf("self")])];
   const tables: MountInfo[][] = [];
   for (const pid of pids) {
-    const children = await readFile(`/proc/${pid}/task/${pid}/children`, "utf8").catch(ifProcessHidden(""));
-    for (const child of children.match(/\d+/g) ?? []) pids.add(child);
+    for (const thread of await readdir(`/proc/${pid}/task`).catch(ifProcessHidden([]))) {
+      const children = await readFile(`/proc/${pid}/task/${thread}/children`, "utf8").catch(
+        ifProcessHidden(""),
+      );
+      for (const child of children.match(/\d+/g) ?? []) pids.add(child);
+    }
     const namespace = await namespaceOf(pid);
-    if (!seen.has(namespace)) tables.push(await readMountsOf(pid));
+    // Another user's namespace is hidden without CAP_SYS_PTRACE, but its mounts are not.
+    if (namespace === null || !seen.has(namespace)) tables.push(await readMountsOf(pid));
     seen.add(namespace);
   }
   return tables;

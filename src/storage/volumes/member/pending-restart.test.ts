@@ -18,7 +18,7 @@ const STARTED: VolumeHostTask = {
 };
 
 function pending(change: Partial<VolumeHostTask>, isRunning = true): string | undefined {
-  const sent = JSON.stringify(volumeHostSettings(STARTED, isRunning ? STARTED.engine : undefined));
+  const sent = JSON.stringify(volumeHostSettings(STARTED, isRunning));
   return pendingRestartProblems(JSON.parse(sent), { ...STARTED, ...change })[0]?.cause.split(": ")[1];
 }
 

@@ -10,15 +10,13 @@ export interface VolumeHostSettings extends Pick<VolumeHostTask, "other" | "copi
 }
 
 export const volumeHostSettings = (
-  { other, copies, engineAddress }: VolumeHostTask,
-  running: VolumeHostTask["engine"] | undefined,
+  { other, copies, engineAddress, engine: { argv, stopSignal } }: VolumeHostTask,
+  isEngineRunning: boolean,
 ): VolumeHostSettings => ({
   other,
   ...(copies && { copies }),
   ...(engineAddress && { engineAddress }),
-  ...(running && {
-    engine: { argv: running.argv, ...(running.stopSignal && { stopSignal: running.stopSignal }) },
-  }),
+  ...(isEngineRunning && { engine: { argv, ...(stopSignal && { stopSignal }) } }),
 });
 
 /** `used` is absent if the volume host is of an earlier release. */

@@ -102,7 +102,7 @@ test("a killed site's engine resumes at the other site, and its divergent writes
 
   const nested = join(paris.side, "../disk/tablespace");
   await runCommandOk(["mount", "--mkdir", "--bind", mkdtempSync(join(root, "outside-")), nested]);
-  const refused = await paris.perform({ kind: "checkpoint", isForSwitchover: true });
+  const refused = await paris.perform({ kind: "checkpoint", switchover: "optional" });
   orThrow(await paris.perform({ kind: "checkpoint" })); // The synchronous set must still be confirmed.
   await runCommandOk(["umount", nested]);
   assert.equal(refused.kind === "done" ? null : refused.failure.code, "NESTED_MOUNT");

@@ -62,6 +62,12 @@ test("a switchover that would leave a nested mount behind is refused", { skip },
   assert.deepEqual(await results("volume", ["nested-mount"]), [{ code: 4, isNamed: true, hasMoved: false }]);
 });
 
+test("a stopping agent hands the volume over despite a nested mount", { skip }, async () => {
+  assert.deepEqual(await results("volume-asynchronous", ["stopped-with-nested-mount"]), [
+    { savedShutdowns: 1, isWarned: true },
+  ]);
+});
+
 test("an agent that stops does not leave its application running", { skip }, async () => {
   assert.deepEqual(await results("volume", ["agent-stopped"]), [{ wasRunning: true, isRunning: false }]);
 });
