@@ -34,8 +34,12 @@ test("Redis in its own image survives the loss of its cluster", {
   );
   assert.equal(code, 0, stderr);
   t.diagnostic(stderr);
-  const { acknowledgedWrites, lostAcknowledgedWrites, events } = JSON.parse(stdout).items[0].status;
-  assert.ok(acknowledgedWrites > 100);
+  const { acknowledgedWrites, lostAcknowledgedWrites, clients, events } = JSON.parse(stdout).items[0].status;
+  assert.partialDeepStrictEqual(clients, [
+    { region: "eu-central", counted: true, outages: [{ untilHealed: false }] },
+  ]);
+  // That client writes once a second, and the fault is held for 44 s. The rest of the drill has no fixed length.
+  assert.ok(acknowledgedWrites > 30, `${acknowledgedWrites} writes were acknowledged`);
   assert.equal(lostAcknowledgedWrites, 0);
   assert.partialDeepStrictEqual(events, [{ event: "epoch-changed", phase: "opened", primary: "frankfurt" }]);
 });
