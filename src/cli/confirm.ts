@@ -4,10 +4,10 @@ import { createInterface } from "node:readline/promises";
 import { definiteError, usageError } from "../core/outcome.ts";
 
 /** Throws INTERRUPTED (exit 130). */
-async function prompt(
+export async function prompt(
   promptText: string,
   output: NodeJS.WritableStream,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output });
   try {
@@ -20,7 +20,7 @@ async function prompt(
       130,
       "interrupted; nothing was changed",
       promptText.trim(),
-      "run the command again to confirm",
+      "run the command again",
     );
   } finally {
     terminal.close();

@@ -5,6 +5,7 @@ import { rejectConflictingOptions } from "./measure-conflicts.ts";
 test("conflicting options are rejected, and the error names them", () => {
   for (const options of [
     [],
+    ["join"],
     ["rate", "listen", "wait"],
     ["site", "accounts", "settle", "rate"],
     ["join", "token", "alone", "place", "evidence", "application"],
@@ -17,7 +18,6 @@ test("conflicting options are rejected, and the error names them", () => {
     [["join", "token", "listen"], /from the first machine/],
     [["settle"], /--settle requires --site/],
     [["site", "replica"], /--replica cannot be combined with --site/],
-    [["join"], /--join requires --token/],
   ] as const)
     assert.throws(() => rejectConflictingOptions(options), pattern);
 });

@@ -51,6 +51,4 @@ export function rejectConflictingOptions(explicitOptions: readonly string[]): vo
         "omit the option here, and give it on the first machine",
       );
   }
-  if (isJoining && !explicitOptions.includes("token"))
-    refuse("join", "--join requires --token", "copy the whole command that the first machine printed");
 }

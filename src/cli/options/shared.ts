@@ -17,6 +17,18 @@ export const certificatesOption = (): Option =>
     .env(CERTIFICATES_VARIABLE)
     .default(CERTIFICATES_DIRECTORY);
 
+export const allowAnonymousOption = (): Option =>
+  new Option(
+    "--allow-anonymous",
+    "with --listen: serve an address other than loopback without authentication",
+  );
+
+export const exporterSiteOption = (): Option =>
+  new Option(
+    "--site <name>",
+    "with --listen: use this site's certificate and require one from clients, if the workload uses TLS",
+  );
+
 export const outputOption = (formats: readonly string[] = ["text", "json"]): Option =>
   new Option("-o, --output <format>", "output format").choices(formats).default("text");
 

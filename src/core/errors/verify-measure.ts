@@ -241,7 +241,7 @@ export const VERIFY_MEASURE_ERRORS = {
   },
   WRONG_TOKEN: {
     exitCodes: [3],
-    meaning: "The first machine of a measurement rejected the join token.",
-    remedy: "Copy the complete join command that the first machine printed.",
+    meaning: "The first machine of a measurement rejected the token.",
+    remedy: "Enter the token that the first machine printed.",
   },
 } as const satisfies ErrorEntries;

@@ -13,3 +13,12 @@ test("the remedy for an invalid address suggests no port that a site already use
   assert.ok(suggested.length > 0);
   for (const port of [VOLUME_PORT, ...Object.values(PORTS)]) assert.ok(!suggested.includes(port), `${port}`);
 });
+
+test("an address other than loopback is refused without authentication", async () => {
+  for (const listen of ["0.0.0.0:0", "[::]:0"])
+    await assert.rejects(
+      serveMetrics("shop", listen, async () => [], AbortSignal.abort()),
+      (error) => error instanceof OutlastError && error.failure.next.includes("--allow-anonymous"),
+    );
+  await serveMetrics("shop", "127.0.0.1:0", async () => [], AbortSignal.abort());
+});

@@ -1,5 +1,5 @@
 // Serves Prometheus metrics. Each scrape collects fresh data, so nothing stale is reported, and concurrent scrapes
-// share the result.
+// share the result. Only a loopback address is served without authentication, unless the caller allows more.
 import type { OutgoingHttpHeaders, RequestListener } from "node:http";
 import { isIP } from "node:net";
 import { unbracketed } from "../../core/text/host-port.ts";
@@ -10,6 +10,7 @@ import { reloadCertificateOnRenewal, serverTlsOptions } from "../certificates/tl
 import { whenAborted } from "../runtime/aborted.ts";
 import { printProgress } from "../runtime/print.ts";
 import { http, https } from "./http/request.ts";
+import { isLoopbackAddress } from "./ip-address.ts";
 
 /** Produces the response to a GET request. */
 export type PageHandler = () => Promise<{ readonly headers: OutgoingHttpHeaders; readonly body: string }>;
@@ -19,6 +20,8 @@ interface MetricsServerOptions {
   readonly page?: PageHandler;
   /** If this process has a TLS identity, the server presents it and admits the same clients as an agent. */
   readonly usesTlsIdentity?: boolean;
+  /** Permits any address without authentication. */
+  readonly allowAnonymous?: boolean | undefined;
 }
 
 function createServer(respond: RequestListener, usesTlsIdentity: boolean) {
@@ -40,7 +43,7 @@ export async function serveMetrics(
   listen: string,
   collect: () => Promise<readonly MetricSample[]>,
   signal: AbortSignal,
-  { page, usesTlsIdentity = false }: MetricsServerOptions = {},
+  { page, usesTlsIdentity = false, allowAnonymous = false }: MetricsServerOptions = {},
 ): Promise<void> {
   const match = /^(\d+\.\d+\.\d+\.\d+|\[[0-9a-f:.]+\]):(\d{1,5})$/i.exec(listen);
   const host = unbracketed(match?.[1] ?? "");
@@ -49,6 +52,12 @@ export async function serveMetrics(
       `invalid address "${listen}": expected ADDRESS:PORT, with an IPv6 address in brackets`,
       "--listen",
       "for example --listen 127.0.0.1:7440 or --listen [::1]:7440",
+    );
+  if (!isLoopbackAddress(host) && !usesTlsIdentity && !allowAnonymous)
+    throw usageError(
+      `anyone who can connect to ${listen} could read the status of ${subject} without credentials`,
+      "--listen",
+      "listen on 127.0.0.1, or add --allow-anonymous; at a site of a plan, --site NAME serves TLS and requires a client certificate",
     );
   let pendingScrape: Promise<readonly MetricSample[]> | null = null;
   const shared = () => {

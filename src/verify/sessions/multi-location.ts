@@ -37,7 +37,8 @@ function joinInstructions(
     ...(LOOPBACK.test(host)
       ? [`  ssh -N -L ${port}:${host}:${port} ${hostname()} &   # the measurement listens on loopback only`]
       : []),
-    `  outlast measure ${quoted(target)} --join ${advertisedHost}:${port} --token ${token}`,
+    `  outlast measure ${quoted(target)} --join ${advertisedHost}:${port}`,
+    `and enter this token: ${token}`,
   ];
 }
 

@@ -114,7 +114,7 @@ async function startWatchers(): Promise<void> {
     }),
   );
   const plan = join(directory, "plan.yaml");
-  const status = ["--listen", `${RIG_ADDRESS}:${STATUS}`, "--timeout", "800"];
+  const status = ["--listen", `${RIG_ADDRESS}:${STATUS}`, "--allow-anonymous", "--timeout", "800"];
   const processOptions: StartProcessOptions = { stdio: ["ignore", "ignore", "inherit"] };
   await startProcess(outlastCommand("status", "-f", plan, ...status), processOptions);
   // Debian's Alertmanager reads its templates from /usr/share, so mount the unpacked directory there in a private

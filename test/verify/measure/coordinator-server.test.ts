@@ -4,6 +4,8 @@ import { mkdtempSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { https, requestText } from "../../../src/platform/protocols/http/request.ts";
+import { pskClientOptions } from "../../../src/platform/protocols/tcp/tls-psk.ts";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { newId, newToken } from "../../../src/platform/runtime/random.ts";
@@ -11,6 +13,7 @@ import {
   type MeasurementCoordinator,
   startCoordinator,
 } from "../../../src/verify/sites/external/locations/coordinator.ts";
+import { coordinatorClient } from "../../../src/verify/sites/external/locations/coordinator-client.ts";
 import { HISTORY_CONTENT_TYPE } from "../../../src/verify/sites/external/locations/messages.ts";
 import { NET } from "../../support/loopback.ts";
 
@@ -54,25 +57,27 @@ after(async () => {
 });
 
 async function ask(path: string, body: string | null, headers: Readonly<Record<string, string>> = {}) {
-  const answer = await fetch(`http://${HOST}:${port}${path}`, {
-    headers: { authorization: `Bearer ${token}`, "content-type": "application/json", ...headers },
-    ...(body === null ? {} : { method: "POST", body }),
-  });
-  const text = await answer.text();
-  return { status: answer.status, text, code: /"code":"([A-Z_]+)"/.exec(text)?.[1] ?? null };
+  const { status, text } = await requestText(
+    `https://${HOST}:${port}${path}`,
+    {
+      agent: new https.Agent(pskClientOptions(Buffer.from(token))),
+      headers: { "content-type": "application/json", ...headers },
+      ...(body === null ? {} : { method: "POST", body }),
+    },
+    Infinity,
+  );
+  return { status, text, code: /"code":"([A-Z_]+)"/.exec(text)?.[1] ?? null };
 }
 const joining = (location: string) => JSON.stringify({ place: location, version: "1.2.9", attempt: newId() });
 
-test("without the token, no request reveals anything", async () => {
-  for (const authorization of ["", "Bearer ", `Bearer ${newToken()}`, token])
-    for (const [path, body] of [
-      ["/v1/time", null],
-      ["/v1/join", joining("rome")],
-      ["/nowhere", null],
-    ] as const) {
-      const { status, text } = await ask(path, body, { authorization });
-      assert.deepEqual({ status, text }, { status: 401, text: "" }, path);
-    }
+test("only a TLS client with the token gets a response", async ({ signal }) => {
+  const timeWith = (key: string) => coordinatorClient({ host: HOST, port }, key).time(signal);
+  assert.equal((await timeWith(token)).kind, "done");
+  const wrong = await timeWith(newToken());
+  assert.equal(wrong.kind === "failed" && wrong.failure.code, "WRONG_TOKEN");
+  const options = { headers: { authorization: `Bearer ${token}` }, rejectUnauthorized: false };
+  for (const scheme of ["http", "https"])
+    await assert.rejects(requestText(`${scheme}://${HOST}:${port}/v1/time`, options, Infinity), scheme);
 });
 
 test("unknown or malformed requests are refused, and leave no files", async () => {

@@ -36,40 +36,47 @@ const at = (location: string) => ["--place", location, "--evidence", join(eviden
 const mark = (location: string, word: string) =>
   runCommandOk(outlastCommand("measure", "mark", word, "--evidence", join(evidence, location)));
 
-/** Starts the first machine, and returns it with the `outlast` arguments that it prints for the others. */
-async function begin(location: string): Promise<{ first: RunningOutlast; invited: readonly string[] }> {
+/** Starts the first machine, and returns it with the `outlast` arguments and the token that it prints for the others. */
+async function begin(
+  location: string,
+): Promise<{ first: RunningOutlast; invited: readonly string[]; token: string }> {
   const first = await startRunningOutlast(
     ["measure", url(), "--listen", `${HOST}:0`, "--rate", "15", "-o", "json", ...at(location)],
     ENV,
   );
-  const [, joinCommand = ""] = await first.waitForOutput(/^ {2}outlast (measure .* --token \w+)$/m);
+  const [, joinCommand = "", token = ""] = await first.waitForOutput(
+    /^ {2}outlast (measure .*)\nand enter this token: (\w+)$/m,
+  );
   assert.doesNotMatch(joinCommand, new RegExp(encodeURIComponent(POSTGRESQL_PASSWORD)));
-  return { first, invited: joinCommand.split(" ").map((word) => word.replace(/^'(.*)'$/, "$1")) };
+  return { first, token, invited: joinCommand.split(" ").map((word) => word.replace(/^'(.*)'$/, "$1")) };
 }
 
 test("clients in two locations: a fault marked in one, and both in the other's report", async () => {
-  const { first, invited } = await begin("rome");
+  const { first, invited, token } = await begin("rome");
+  const env = { ...ENV, OUTLAST_MEASURE_TOKEN: token };
   await using _first = first;
-  await using paris = await startRunningOutlast([...invited, ...at("paris")], ENV);
+  await using paris = await startRunningOutlast([...invited, ...at("paris")], env);
   await paris.waitForOutput(/joined .* as paris/);
   await mark("paris", "fault");
   await first.waitForOutput(/Fault, marked by outlast measure mark in paris/);
 
-  const [wrong, taken] = await Promise.all([
-    runCommand(outlastCommand(...invited.slice(0, -1), "0".repeat(32), ...at("oslo")), { env: ENV }),
+  const [missing, wrong, taken] = await Promise.all([
+    runCommand(outlastCommand(...invited, ...at("oslo")), { env: ENV }),
+    runCommand(outlastCommand(...invited, "--token", "0".repeat(32), ...at("oslo")), { env: ENV }),
     runCommand(outlastCommand(...invited, "--place", "paris", "--evidence", join(evidence, "oslo")), {
-      env: ENV,
+      env,
     }),
   ]);
+  assert.match(missing.stderr, /^outlast: USAGE .*\nat: .*\ndo: .* OUTLAST_MEASURE_TOKEN\n$/);
   assert.match(wrong.stderr, /^outlast: WRONG_TOKEN .*\nat: .*\ndo: .*\n$/);
   assert.match(taken.stderr, /^outlast: PLACE_TAKEN .*\nat: .*\ndo: .*\n$/);
   const elsewhere = url().replace("/shop", "/postgres");
   const other = await runCommand(outlastCommand("measure", elsewhere, ...invited.slice(2), ...at("oslo")), {
-    env: ENV,
+    env,
   });
   assert.match(other.stderr, /^outlast: ANOTHER_TARGET .*\nat: .*\ndo: .*\n$/);
   await first.waitForOutput(/clients in oslo left before starting/);
-  const port = invited.at(-3) ?? "";
+  const port = invited.at(-1) ?? "";
   const busy = await runCommand(outlastCommand("measure", url(), "--listen", port, ...at("oslo")), {
     env: ENV,
   });
@@ -87,9 +94,9 @@ test("clients in two locations: a fault marked in one, and both in the other's r
 });
 
 test("if the first machine's process is killed, the measurement is finished with the other machine's history", async () => {
-  const { first, invited } = await begin("bern");
+  const { first, invited, token } = await begin("bern");
   await using _first = first;
-  await using wien = await startRunningOutlast([...invited, ...at("wien")], ENV);
+  await using wien = await startRunningOutlast([...invited, "--token", token, ...at("wien")], ENV);
   await wien.waitForOutput(/joined .* as wien/);
   await mark("wien", "fault");
   await first.waitForOutput(/marked by outlast measure mark in wien/);

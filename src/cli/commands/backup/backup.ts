@@ -44,7 +44,13 @@ import {
   reloadTlsIdentity,
 } from "../../../platform/certificates/load-identity.ts";
 import { numberBetween } from "../../options/parsers.ts";
-import { certificatesOption, outputOption, searchTimeoutOption } from "../../options/shared.ts";
+import {
+  allowAnonymousOption,
+  certificatesOption,
+  exporterSiteOption,
+  outputOption,
+  searchTimeoutOption,
+} from "../../options/shared.ts";
 import { expireClusterBackups, takeBackupNow, verifyBackups } from "../../../storage/backup/on-demand.ts";
 
 interface NowOptions extends RepositoryOptions {
@@ -121,6 +127,7 @@ async function list(options: ListOptions): Promise<void> {
 interface StatusOptions extends ScheduleOverrides, ListOptions, CertificatesOption {
   readonly listen?: string;
   readonly site?: string;
+  readonly allowAnonymous?: boolean;
   readonly searchTimeout?: number;
 }
 
@@ -175,6 +182,7 @@ async function status(options: StatusOptions): Promise<void> {
     };
     return await serveMetrics(`backups of ${workload ?? "all databases"}`, options.listen, samples, signal, {
       usesTlsIdentity: options.site !== undefined,
+      allowAnonymous: options.allowAnonymous,
     });
   }
   const [catalogueStatus, { problems, protection }] = await Promise.all([
@@ -266,10 +274,8 @@ export function build(): Command {
     .option("--restore-test-every <duration>", "expected interval between restore tests", durationFrom)
     .addOption(outputOption())
     .option("--listen <address:port>", "serve the status as Prometheus metrics")
-    .option(
-      "--site <name>",
-      "with --listen: use this site's certificate and require one from clients, if the plan has certificates",
-    )
+    .addOption(exporterSiteOption())
+    .addOption(allowAnonymousOption())
     .addOption(certificatesOption())
     .addOption(searchTimeoutOption())
     .action(status);

@@ -42,7 +42,14 @@ import { renderBalancerPage } from "../../../failover/status/page/balancer-page.
 import { PAGE_HEADERS } from "../../../failover/status/page/frame.ts";
 import { startLiveStatusPage } from "../../../failover/status/page/live-page.ts";
 import { describeLastDrill } from "../../../verify/sessions/past-drills.ts";
-import { certificatesOption, outputOption, planOption, searchTimeoutOption } from "../../options/shared.ts";
+import {
+  allowAnonymousOption,
+  certificatesOption,
+  exporterSiteOption,
+  outputOption,
+  planOption,
+  searchTimeoutOption,
+} from "../../options/shared.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 import { planProofSubject } from "../../../plan/analysis/proof.ts";
@@ -58,11 +65,19 @@ interface Options extends CertificatesOption {
   readonly searchTimeout?: number;
   readonly evidence?: string;
   readonly listen?: string;
+  readonly site?: string;
+  readonly allowAnonymous?: boolean;
   readonly testsOnly?: boolean;
 }
 
 const EVIDENCE_EVERY_MS = 60_000;
 const RELOADING = { clock, log: { info: printProgress, warning: printProgress } };
+
+const subjectOf = ({ site }: Options) => (site === undefined ? null : { site });
+const accessOf = ({ site, allowAnonymous }: Options) => ({
+  usesTlsIdentity: site !== undefined,
+  allowAnonymous,
+});
 
 function timeoutOf(text: string): number {
   const ms = Number(text);
@@ -83,7 +98,7 @@ async function showBalancers(
   const { output, watch, listen } = options;
   const queryStatus = () => queryBalancerOnlyStatus(plan, { timeoutMs, signal });
   if (listen !== undefined || watch === true) {
-    await using _identity = reloadTlsIdentity(plan, options, null, RELOADING);
+    await using _identity = reloadTlsIdentity(plan, options, subjectOf(options), RELOADING);
     if (listen === undefined)
       return await watchStatus(async () => balancerView(await queryStatus()), output, signal);
     const page = async () => ({
@@ -95,9 +110,7 @@ async function showBalancers(
       listen,
       async () => balancerStatusSamples(await queryStatus()),
       signal,
-      {
-        page,
-      },
+      { page, ...accessOf(options) },
     );
   }
   const status = await queryStatus();
@@ -118,7 +131,7 @@ async function show(options: Options): Promise<void> {
   if (options.testsOnly === true || (await describesOnlyTests(file)))
     return await showTestStatus(options, signal);
   const plan = await loadRoutingPlan(file);
-  await loadTlsIdentity(plan, options, null, clock);
+  await loadTlsIdentity(plan, options, subjectOf(options), clock);
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
   let lastDrill = await describeLastDrill(evidence, plan, clock);
@@ -145,7 +158,7 @@ async function show(options: Options): Promise<void> {
     workloadView({ ...report, lastFailover: await readLastFailover(report.status) });
   const firstProofs = readProofsOf(() => planProofSubject(plan), signal);
   if (listen !== undefined || watch === true) {
-    await using _identity = reloadTlsIdentity(plan, options, null, RELOADING);
+    await using _identity = reloadTlsIdentity(plan, options, subjectOf(options), RELOADING);
     const backups = pollBackupStatus(readBackups, clock);
     // The file is read again, so that a change of plan outdates the proofs without a restart.
     const isReadAgain = plan.proof !== undefined && (await isRegularFile(file));
@@ -175,7 +188,7 @@ async function show(options: Options): Promise<void> {
         ...reportProblemSamples(snapshot),
       ];
     };
-    return await serveMetrics(plan.name, listen, samples, signal, { page: page.route });
+    return await serveMetrics(plan.name, listen, samples, signal, { page: page.route, ...accessOf(options) });
   }
   const [status, backups] = await Promise.all([
     waitForVerifiedStatus(queryStatus, clock, signal),
@@ -199,6 +212,8 @@ export function build(): Command {
       "evidence directory, for the last drill (default: $OUTLAST_EVIDENCE or ./evidence)",
     )
     .option("--listen <address:port>", "serve a live status page at / and Prometheus metrics at /metrics")
+    .addOption(exporterSiteOption())
+    .addOption(allowAnonymousOption())
     .option("--tests-only", "show only the proof records of spec.proof, and query no site")
     .addOption(searchTimeoutOption())
     .action(show);

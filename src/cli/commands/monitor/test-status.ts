@@ -20,10 +20,11 @@ interface Options {
   readonly output: StatusOutput;
   readonly watch?: boolean;
   readonly listen?: string;
+  readonly allowAnonymous?: boolean;
 }
 
 export async function showTestStatus(
-  { file, output, watch, listen }: Options,
+  { file, output, watch, listen, allowAnonymous }: Options,
   signal: AbortSignal,
 ): Promise<void> {
   const load = async () => ({ ...(await loadProofSubject(file)), isOnlyEvidence: true });
@@ -55,7 +56,9 @@ export async function showTestStatus(
     return { text, document, changeKey: text };
   }
   if (listen !== undefined)
-    return await serveMetrics(title, listen, () => Promise.resolve(proofSamples(currentStatus())), signal);
+    return await serveMetrics(title, listen, () => Promise.resolve(proofSamples(currentStatus())), signal, {
+      allowAnonymous,
+    });
   if (watch === true) return await watchStatus(() => Promise.resolve(view()), output, signal);
   const status = currentStatus();
   printLine(formatStatus(view(status), output, false));

@@ -23,6 +23,7 @@ import {
 import { serveStandaloneReplica } from "../../../storage/volumes/standalone/serve.ts";
 import { formatVolumeStatus } from "../../../storage/volumes/standalone/status.ts";
 import { numberBetween, parseHostAndPort } from "../../options/parsers.ts";
+import { allowAnonymousOption } from "../../options/shared.ts";
 import { addSnapshotCommands } from "./volume-snapshots.ts";
 import { addDrbdCommands } from "./volume-drbd.ts";
 
@@ -56,12 +57,15 @@ interface StatusOptions {
   readonly folder: string;
   readonly json?: boolean;
   readonly listen?: string;
+  readonly allowAnonymous?: boolean;
 }
 
-async function showStatus({ folder: directory, json, listen }: StatusOptions): Promise<void> {
+async function showStatus({ folder: directory, json, listen, allowAnonymous }: StatusOptions): Promise<void> {
   const signal = interruptSignal();
   if (listen !== undefined)
-    return await serveMetrics(directory, listen, () => readVolumeSamples(directory, signal), signal);
+    return await serveMetrics(directory, listen, () => readVolumeSamples(directory, signal), signal, {
+      allowAnonymous,
+    });
   const status = await readVolumeStatus(directory, signal);
   process.stdout.write(
     json === true ? `${JSON.stringify(withJsonProblems(status))}\n` : formatVolumeStatus(status),
@@ -127,6 +131,7 @@ export function build(): Command {
   )
     .option("--json", "print JSON")
     .option("--listen <address:port>", "serve the problems as Prometheus metrics at /metrics")
+    .addOption(allowAnonymousOption())
     .action(showStatus);
   volume
     .command("host", { hidden: true })

@@ -1,6 +1,7 @@
 // `outlast measure URL`: runs clients against a user-managed database while its owner injects a fault, and reports what
 // they saw. It installs nothing in the database, and removes its test data.
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
+import { usageError } from "../../../core/outcome.ts";
 import type { DrillResult } from "../../../core/results/drill-result.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
@@ -34,6 +35,7 @@ import {
   seedOption,
   verboseOption,
 } from "../../options/shared.ts";
+import { prompt } from "../../confirm.ts";
 import { printDrills } from "../../print-drills.ts";
 
 interface OutputOptions {
@@ -55,6 +57,20 @@ function printResult(result: DrillResult, options: OutputOptions): void {
   if (result.status.objectives.length === 0) process.exitCode = exitCodeWithoutObjectives(result);
 }
 
+const TOKEN_VARIABLE = "OUTLAST_MEASURE_TOKEN";
+const TOKEN_FORMAT = /^[0-9a-f]{32}$/;
+
+/** Prompts for the token unless it is given, so that it need not appear in the process list or the shell's history. */
+async function readToken(given: string | undefined): Promise<string> {
+  const token = (given ?? (process.stdin.isTTY ? await prompt("Token: ", process.stderr) : "")).trim();
+  if (TOKEN_FORMAT.test(token)) return token;
+  throw usageError(
+    "--join requires the 32-character token that the first machine printed",
+    "--join",
+    `enter it at a terminal, or set ${TOKEN_VARIABLE}`,
+  );
+}
+
 async function measure(
   url: string | undefined,
   options: MeasurementOptions & SitesOptions & OutputOptions,
@@ -62,7 +78,10 @@ async function measure(
 ): Promise<void> {
   requireUrlOrSites(url, options.site.length, "outlast measure");
   rejectConflictingOptions(givenOptions(command));
-  const result = await (url === undefined ? runSitesMeasurement(options) : runMeasurement(url, options));
+  const token = options.join === undefined ? {} : { token: await readToken(options.token) };
+  const result = await (url === undefined
+    ? runSitesMeasurement(options)
+    : runMeasurement(url, { ...options, ...token }));
   if (result === null) return;
   printResult(result, options);
   // Convergence is always an objective of several sites, but does not cover the other figures.
@@ -129,11 +148,6 @@ const ACCOUNTS_MAX = 1_000;
 function accountCount(text: string): number {
   if (/^\d+$/.test(text)) return numberBetween(1, ACCOUNTS_MAX)(text);
   throw new InvalidArgumentError(`expected a whole number from 1 to ${ACCOUNTS_MAX}`);
-}
-
-function token(text: string): string {
-  if (/^[0-9a-f]{32}$/.test(text)) return text;
-  throw new InvalidArgumentError("expected the 32-character token that the first machine printed");
 }
 
 const application = () =>
@@ -211,7 +225,7 @@ export function build(): Command {
     .option("--place <name>", "name of this client location (default: the host name)")
     .option(
       "--listen <[host:]port>",
-      "let clients on other machines join (default host: 127.0.0.1). The connection is not encrypted: use a private network or an SSH tunnel",
+      "let clients on other machines join over TLS (default host: 127.0.0.1)",
       parseHostAndPort,
     )
     .option(
@@ -221,7 +235,12 @@ export function build(): Command {
       60,
     )
     .option("--join <host:port>", "join a measurement that another machine started", parseHostAndPort)
-    .option("--token <token>", "with --join: the token that the first machine printed", token)
+    .addOption(
+      new Option(
+        "--token <token>",
+        "with --join: the token that the first machine printed (default: prompt for it)",
+      ).env(TOKEN_VARIABLE),
+    )
     .option(
       "--alone <duration>",
       "with --join: how long to continue if the first machine stops responding",

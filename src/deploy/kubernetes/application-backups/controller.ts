@@ -91,9 +91,9 @@ export async function runBackupController(
       : Promise.reject(new Error(`the ApplicationBackups cannot be read: ${unsynced.message}`));
   }
   // Backups go on without metrics, whose absence has an alert.
-  const serving = serveMetrics("application backups", options.listen, collect, signal).catch(
-    (cause: unknown) => log.error(errorMessage(cause)),
-  );
+  const serving = serveMetrics("application backups", options.listen, collect, signal, {
+    allowAnonymous: true,
+  }).catch((cause: unknown) => log.error(errorMessage(cause)));
 
   logStarted(log);
   for (; !signal.aborted; await clock.sleep(POLL_MS, signal)) {

@@ -1,13 +1,15 @@
-// The HTTP client with which a joined machine calls the first one. Failures are returned as values, and only `join` is
+// The HTTPS client with which a joined machine calls the first one. Failures are returned as values, and only `join` is
 // retried.
 import { createReadStream } from "node:fs";
 import * as z from "zod";
 import { done, externalCode, type Failure, type Outcome } from "../../../../core/outcome.ts";
 import {
   type HttpRequestOptions,
+  https,
   jsonPost,
   requestText,
 } from "../../../../platform/protocols/http/request.ts";
+import { pskClientOptions } from "../../../../platform/protocols/tcp/tls-psk.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import type { CoordinatorAddress } from "./coordinator-server.ts";
 import {
@@ -47,7 +49,7 @@ export const COORDINATOR_GONE = "FIRST_GONE";
 
 export function coordinatorClient({ host, port }: CoordinatorAddress, token: string): CoordinatorClient {
   const address = `${host}:${port}`;
-  const headers = { authorization: `Bearer ${token}` };
+  const agent = new https.Agent({ keepAlive: true, ...pskClientOptions(Buffer.from(token)) });
 
   const send = async <S extends z.ZodType>(
     path: string,
@@ -59,8 +61,11 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
       failure: { definite: true, where: address, ...failure },
     });
     try {
-      const { status, text } = await requestText(`http://${address}${path}`, request, Infinity);
-      if (status === 401) return failed(WRONG_TOKEN);
+      const { status, text } = await requestText(
+        `https://${address}${path}`,
+        { ...request, agent },
+        Infinity,
+      );
       const body: unknown = JSON.parse(text);
       const parsed = status >= 200 && status < 300 ? schema.safeParse(body) : null;
       if (parsed?.success === true) return done(parsed.data);
@@ -71,6 +76,7 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
     } catch (cause) {
       if (cause instanceof SyntaxError) return failed(NOT_UNDERSTOOD);
       const { code = "", message } = ((cause as Error).cause ?? cause) as NodeJS.ErrnoException;
+      if (KEY_MISMATCH.test(message)) return failed(WRONG_TOKEN);
       return {
         kind: "unknown",
         failure: {
@@ -78,7 +84,7 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
           definite: false,
           what: `the first machine is not responding: ${message || code}`,
           where: address,
-          next: "check that the measurement is running on the first machine and that this machine can connect to it",
+          next: "check that the first machine is running the measurement with the same version of Outlast, and that this machine can connect to it",
           cause,
         },
       };
@@ -87,7 +93,7 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
   const call = <S extends z.ZodType>(path: string, schema: S, signal: AbortSignal, payload?: unknown) =>
     withTimeout(CALL_MS, signal, (timeoutSignal) =>
       send(path, schema, {
-        ...(payload === undefined ? { headers } : jsonPost(JSON.stringify(payload), headers)),
+        ...(payload === undefined ? {} : jsonPost(JSON.stringify(payload))),
         signal: timeoutSignal,
       }),
     );
@@ -113,7 +119,7 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
         return await send(`${COORDINATOR_PATHS.history}/${location}`, z.object({}), {
           method: "POST",
           signal: AbortSignal.any([signal, stalled.signal]),
-          headers: { ...headers, "content-type": HISTORY_CONTENT_TYPE },
+          headers: { "content-type": HISTORY_CONTENT_TYPE },
           body: file,
         });
       } finally {
@@ -124,10 +130,13 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
   };
 }
 
+/** The TLS alerts with which a server ends a handshake that used another key. */
+const KEY_MISMATCH = /alert (?:bad record mac|decrypt error)/;
+
 const WRONG_TOKEN = {
   code: "WRONG_TOKEN" as const,
   what: "the first machine rejected the token",
-  next: "copy the complete join command that the first machine printed",
+  next: "enter the token that the first machine printed",
 };
 
 const NOT_UNDERSTOOD = {

@@ -1,8 +1,8 @@
-// The first machine's HTTP server for joined machines. A caller without the token learns only that something is
-// listening. All input is validated and size-limited before it is used.
-import { createHash, timingSafeEqual } from "node:crypto";
+// The first machine's HTTPS server for joined machines. The token is the TLS pre-shared key, so a caller without it
+// learns only that something is listening. All input is validated and size-limited before it is used.
 import Fastify, { type FastifyReply, type FastifyRequest } from "fastify";
 import { WITHOUT_JSON_SCHEMA } from "../../../../platform/protocols/http/without-json-schema.ts";
+import { pskServerOptions } from "../../../../platform/protocols/tcp/tls-psk.ts";
 import { unbracketed } from "../../../../core/text/host-port.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import {
@@ -39,11 +39,8 @@ const REQUEST_BYTES_MAX = 4_096;
 /** Each machine uses one connection for requests and one for its history, and as many again may be closing. */
 const CONNECTIONS_MAX = 4 * LOCATIONS_MAX;
 
-/** Compares the token in constant time. */
-function hasToken(header: string | undefined, token: string): boolean {
-  const digest = (text: string) => createHash("sha256").update(text).digest();
-  return timingSafeEqual(digest(header ?? ""), digest(`Bearer ${token}`));
-}
+/** A connection that has not authenticated within this time is closed, so that it does not count against the limit. */
+const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /** Returns the bound port, which matters if 0 was requested. Throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
 export async function startCoordinatorServer(
@@ -53,16 +50,12 @@ export async function startCoordinatorServer(
 ): Promise<{ readonly port: number } & AsyncDisposable> {
   const app = Fastify({
     ...WITHOUT_JSON_SCHEMA,
+    https: { ...pskServerOptions(Buffer.from(token)), handshakeTimeout: HANDSHAKE_TIMEOUT_MS },
     forceCloseConnections: true,
     bodyLimit: REQUEST_BYTES_MAX,
     clientErrorHandler: (_error, socket) => socket.destroy(),
   });
   app.server.maxConnections = CONNECTIONS_MAX;
-  // Authenticate before reading the body, and for unknown paths too.
-  app.addHook("onRequest", async (request, reply) => {
-    if (hasToken(request.headers.authorization, token)) return;
-    await reply.code(401).header("connection", "close").send();
-  });
   app.addContentTypeParser(HISTORY_CONTENT_TYPE, (_request, payload, done) => done(null, payload));
   const refuse = (reply: FastifyReply, status: number, body: CoordinatorRefusal) =>
     reply.code(status).send(body);
