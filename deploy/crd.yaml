@@ -1208,8 +1208,11 @@ spec:
                     - failedClientTime
                 backup:
                   type: object
-                  description: "Scheduled backups, continuous WAL or binlog archiving, and restore tests. Required for `backup-restore`. Durations in this section must be at least `5s`. Default: no backups."
+                  description: "Scheduled backups, continuous WAL or binlog archiving, and restore tests. Required for `backup-restore`, and for a new workload with your own data. Durations in this section must be at least `5s`. Default: no backups."
                   properties:
+                    external:
+                      type: boolean
+                      description: "`true` states that another tool takes the backups, or that the data needs none. It excludes the other keys of this section. Default: `false`."
                     source:
                       type: string
                       description: The URL of the database to back up, without a password. The scheme is `postgres`, `postgresql`, `mysql`, `mariadb`, `etcd`, `etcds` or `file`.
@@ -1419,10 +1422,6 @@ spec:
                       x-kubernetes-validations:
                         - rule: "!(has(self.queries) && has(self.ask))"
                           message: '"ask" is an alias of "queries", and both are set: remove one of them'
-                  required:
-                    - source
-                    - repository
-                    - passwordFile
                   x-kubernetes-validations:
                     - rule: "!(has(self.rpo) && has(self.recoveryPoint))"
                       message: '"recoveryPoint" is an alias of "rpo", and both are set: remove one of them'
@@ -1952,7 +1951,9 @@ spec:
                   message: a link must connect two different sites
                 - rule: "!has(self.strategy) || !has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))"
                   message: spec.strategy.candidates names a site that is not in spec.sites
-                - rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))'
+                - rule: "!has(self.backup) || has(self.backup.repository) != (has(self.backup.external) && self.backup.external)"
+                  message: "spec.backup needs either a repository or external: true"
+                - rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && has(self.backup.repository) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))'
                   message: in Kubernetes, spec.proof needs spec.eastWest, spec.backup and records on S3, and has no schedule
             status:
               type: object

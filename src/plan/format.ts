@@ -154,6 +154,7 @@ function documentOf(plan: Plan) {
               failedClientTime: formatDurationMs(plan.drills.failedClientTimeMs),
             },
           }),
+      ...(plan.hasExternalBackup === true ? { backup: { external: true } } : {}),
       ...(plan.backup === undefined ? {} : { backup: backupOf(plan.backup) }),
       ...(plan.healthPort === undefined ? {} : { health: { port: plan.healthPort } }),
       ...(plan.probeFromSites === undefined ? {} : { probeFromSites: plan.probeFromSites }),

@@ -82,7 +82,7 @@ function toMtbf({ mtbf }: PlanDocument["spec"]): Pick<Plan, "mtbfMs"> {
 }
 
 function toBackup(written: BackupDocument): BackupSpec {
-  const { repository, credentialsFile, passwordFile, source, restoreTest } = written;
+  const { repository = "", credentialsFile, passwordFile = "", source = "", restoreTest } = written;
   const companions = written.with.map((each) => ({
     name: each.name,
     after: each.after,
@@ -98,7 +98,7 @@ function toBackup(written: BackupDocument): BackupSpec {
     storage: requireParsed(parseRepositoryLocation(repository, credentialsFile ?? null)),
     passwordFile,
     schedule: toBackupSchedule(written),
-    recoveryPointMs: backupRpoMs(written),
+    recoveryPointMs: backupRpoMs({ ...written, source }),
     keep: written.keep,
     ...toRepositoryLocation(written),
     ...(written.bandwidth === undefined
@@ -222,7 +222,11 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
             failedClientTimeMs: ms(spec.drills.failedClientTime),
           },
         }),
-    ...(spec.backup === undefined ? {} : { backup: toBackup(spec.backup) }),
+    ...(spec.backup === undefined
+      ? {}
+      : spec.backup.external === true
+        ? { hasExternalBackup: true }
+        : { backup: toBackup(spec.backup) }),
     ...(spec.proof === undefined ? {} : { proof: toProofSpec(spec.proof) }),
     ...(spec.health === undefined ? {} : { healthPort: spec.health.port }),
     ...(spec.probeFromSites === undefined || spec.probeFromSites === "auto"

@@ -42,7 +42,7 @@
 {{- if and (has "hostNetwork" $before) (not (has "hostNetwork" $rights.features)) (lookup "apps/v1" "StatefulSet" $namespace (print "outlast-" $plan.metadata.name)) }}
 {{- $losses = append $losses (printf "%s needs hostNetwork" $key) }}{{ $remedies = append $remedies "--set hostNetwork=true" }}
 {{- end }}
-{{- if and (has "restores" $before) (not (has "restores" $rights.features)) (hasKey $plan.spec "backup") }}
+{{- if and (has "restores" $before) (not (has "restores" $rights.features)) (dig "backup" "repository" "" $plan.spec) }}
 {{- $losses = append $losses (printf "%s needs restores" $key) }}{{ $remedies = append $remedies "--set restores=true" }}
 {{- end }}
 {{- if and (has "externalDns" $before) (not (has "externalDns" $rights.features)) (hasKey ($plan.metadata.annotations | default dict) "outlast.dev/external-dns") }}

@@ -222,8 +222,10 @@ export const BACKUP_ERRORS = {
   },
   NO_BACKUP_IN_PLAN: {
     exitCodes: [2],
-    meaning: "The plan has no backup section, and no repository was given on the command line.",
-    remedy: "Add spec.backup to the plan, or give --repository and --password-file.",
+    meaning:
+      "The plan has no backups. A new workload with your own data is refused, status warns about an existing one, and a backup command has no repository.",
+    remedy:
+      "Add spec.backup.repository to the plan, or set spec.backup.external if another tool takes the backups. A backup command also accepts --repository and --password-file.",
   },
   NO_VERSIONS: {
     exitCodes: [2],

@@ -319,6 +319,8 @@ export interface Plan<S extends Strategy = Strategy> {
   readonly drills?: ServerDrillPolicy;
   /** If absent, no backups are taken (docs/how-to/backup.md). */
   readonly backup?: BackupSpec;
+  /** The plan states that another tool takes the backups. Never set together with `backup`. */
+  readonly hasExternalBackup?: true;
   /** If absent, no proof records are kept (docs/how-to/schedule.md). */
   readonly proof?: ProofSpec;
   /** The TCP port of the load balancer health endpoints at every data site. If absent, they are disabled. */

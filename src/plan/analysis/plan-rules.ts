@@ -3,6 +3,7 @@ import { type Plan, PORTS } from "../../core/plan/plan.ts";
 import type { PlanPath, PlanRemark } from "../../core/plan/violation.ts";
 import { REMARK_RULES } from "../../core/plan/remarks.ts";
 import { strategyOf } from "../../strategies/table.ts";
+import { missingBackup } from "../missing-backup.ts";
 import type { BackupDocument } from "../schema/backup.ts";
 import type { PlanDocument } from "../schema/document.ts";
 import { UNNAMED_ZONE_RULE } from "./dns-zone-rule.ts";
@@ -65,6 +66,20 @@ export const PLAN_RULES: readonly Rule<Input>[] = [
               remedy: `on servers, route ${balancer.virtualAddress} or ${eastWest.network} through a gateway, or add the clients to spec.eastWest.hosts; in Kubernetes, use the plan's Services`,
             },
           ],
+  },
+  {
+    id: "no-backup",
+    severity: "warning",
+    summary: "A plan for servers or clusters holds your own data, but has no `spec.backup`.",
+    check({ plan }) {
+      const gap = missingBackup(plan);
+      const isForLabs = plan.sites.every(
+        ({ address, endpoint }) => address === null && endpoint === undefined,
+      );
+      return gap === null || isForLabs
+        ? []
+        : [{ path: ["spec", "backup"], reason: gap.what, remedy: gap.next }];
+    },
   },
   {
     id: "backup-interval-ignored",

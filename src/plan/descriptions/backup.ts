@@ -3,8 +3,12 @@ import { keyDescription, type KeyDescriptions } from "./key.ts";
 
 export const BACKUP_KEYS: KeyDescriptions = {
   "spec.backup": keyDescription(
-    "Scheduled backups, continuous WAL or binlog archiving, and restore tests. Required for `backup-restore`. Durations in this section must be at least `5s`.",
+    "Scheduled backups, continuous WAL or binlog archiving, and restore tests. Required for `backup-restore`, and for a new workload with your own data. Durations in this section must be at least `5s`.",
     "no backups",
+  ),
+  "spec.backup.external": keyDescription(
+    "`true` states that another tool takes the backups, or that the data needs none. It excludes the other keys of this section.",
+    "`false`",
   ),
   "spec.backup.source": keyDescription(
     "The URL of the database to back up, without a password. The scheme is `postgres`, `postgresql`, `mysql`, `mariadb`, `etcd`, `etcds` or `file`.",

@@ -20,7 +20,7 @@ function claimRules(spec: PlanDocument["spec"], program: ProgramDocument): RuleV
       "an application with claims is checked by its pod's readiness probe",
     ],
     [spec.hooks, ["spec", "hooks"], "with claims, a hook would run as root on the node"],
-    [spec.backup, ["spec", "backup"], "the backup scheduler cannot read replicated claims"],
+    [spec.backup?.repository, ["spec", "backup"], "the backup scheduler cannot read replicated claims"],
   ] as const;
   return [
     ...(duplicate === undefined ? [] : [ruleError(path, `${duplicate} is listed twice: remove one`)]),

@@ -83,9 +83,12 @@ const relatedSource = z.strictObject({
 export type RelatedSourceDocument = z.output<typeof relatedSource>;
 
 export const backupFields = z.strictObject({
-  source,
-  repository: text(REPOSITORY, (value) => parseRepositoryLocation(value, null) !== null, { pattern: "\\S" }),
-  passwordFile: file,
+  external: z.boolean(expected("true or false")).optional(),
+  source: source.optional(),
+  repository: text(REPOSITORY, (value) => parseRepositoryLocation(value, null) !== null, {
+    pattern: "\\S",
+  }).optional(),
+  passwordFile: file.optional(),
   credentialsFile: file.optional(),
   location: z
     .strictObject({
@@ -115,7 +118,7 @@ const schemeOf = (source: string): string => source.slice(0, source.indexOf(":")
 const EVERY_DAY = "1d";
 const durationMs = (text: string): number => parseDurationMs(text.trim()) ?? 0;
 
-type BackupTiming = Pick<BackupDocument, "source" | "every" | "schedule" | "rpo">;
+type BackupTiming = Pick<BackupDocument, "every" | "schedule" | "rpo"> & { readonly source: string };
 
 export const toBackupSchedule = ({
   every,
@@ -138,7 +141,20 @@ export const effectiveTiming = (related: RelatedSourceDocument, main: BackupDocu
 };
 
 export const backupSchema = backupFields.superRefine((backup, context) => {
-  const location = parseRepositoryLocation(backup.repository, null);
+  const { external, keep: _hasDefault, with: related, ...settings } = backup;
+  if (external === true) {
+    for (const key of [...Object.keys(settings), ...(related.length === 0 ? [] : ["with"])])
+      context.addIssue({
+        code: "custom",
+        path: [key],
+        message: "with external: true, Outlast takes no backups: remove one of the two keys",
+      });
+    return;
+  }
+  for (const key of ["source", "repository", "passwordFile"] as const)
+    if (backup[key] === undefined)
+      context.addIssue({ code: "custom", path: [], message: `"${key}" is missing` });
+  const location = parseRepositoryLocation(backup.repository ?? "", null);
   if (location !== null && isExternalLocation(location))
     context.addIssue({
       code: "custom",
@@ -146,7 +162,7 @@ export const backupSchema = backupFields.superRefine((backup, context) => {
       message:
         "Outlast cannot write backups to a pgBackRest stanza or a Barman repository; to read one, pass it with --repository",
     });
-  checkTiming(backup, [], context);
+  if (backup.source !== undefined) checkTiming({ ...backup, source: backup.source }, [], context);
   for (const [at, each] of backup.with.entries())
     checkTiming(effectiveTiming(each, backup), ["with", at], context);
 });

@@ -217,6 +217,13 @@ export const RULE_CASES: Readonly<Record<string, RuleCase>> = {
   "unprotected-writes": differing(SYNCHRONOUS, "strategy.whenReplicaLost", "continue", "block"),
   "snapshot-loss": { triggers: editedExample("volume-asynchronous"), nearMiss: editedExample("volume") },
   "consistency-level": { triggers: editedExample("cassandra"), nearMiss: editedExample("active-active") },
+  "no-backup": differing(
+    SYNCHRONOUS,
+    "backup",
+    undefined,
+    { external: true },
+    { ...ADDRESSES, "workload.databases": "yours" },
+  ),
   "backup-interval-ignored": differing("backup", "backup.every", "1h", undefined),
   "clients-need-gateway": differing(SYNCHRONOUS, "eastWest", { tunnel: "wireguard" }, undefined),
   "endpoint-port-reserved": differing(

@@ -86,7 +86,7 @@ const USED_IF: Readonly<Record<OperatorFeature, string>> = {
   csiDriver: 'dig "workload" "program" "claims" "" $plan.spec',
   balancers: 'not (hasKey $plan.spec "workload")',
   hostNetwork: 'lookup "apps/v1" "StatefulSet" $namespace (print "outlast-" $plan.metadata.name)',
-  restores: 'hasKey $plan.spec "backup"',
+  restores: 'dig "backup" "repository" "" $plan.spec',
   externalDns: `hasKey ($plan.metadata.annotations | default dict) "${OPERATOR_ANNOTATIONS.externalDns}"`,
 };
 

@@ -122,7 +122,11 @@ const SPEC_RULES: readonly CelRule[] = [
     message: "spec.strategy.candidates names a site that is not in spec.sites",
   },
   {
-    rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))',
+    rule: "!has(self.backup) || has(self.backup.repository) != (has(self.backup.external) && self.backup.external)",
+    message: "spec.backup needs either a repository or external: true",
+  },
+  {
+    rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && has(self.backup.repository) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))',
     message:
       "in Kubernetes, spec.proof needs spec.eastWest, spec.backup and records on S3, and has no schedule",
   },

@@ -102,7 +102,7 @@ const containers = z.object({
     .prefault({}),
 });
 
-const withBackups = z.object({ spec: z.object({ backup: z.object({}) }) });
+const withBackups = z.object({ spec: z.object({ backup: z.object({ repository: z.string() }) }) });
 
 /** Pure. Chooses the pod for a pending request. */
 export function choosePod(
