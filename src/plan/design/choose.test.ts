@@ -50,6 +50,7 @@ const anyOptions = fc
     engine: fc.constantFrom(...INIT_ENGINES),
     survive: fc.constantFrom("site", "site", "region" as const),
     rto: fc.constantFrom("2s", "5s", "12s", "30s", "2m", "15m", "4h", "30d"),
+    allowUnprotectedWrites: fc.boolean(),
     rpo: fc.constantFrom("0", "1s", "3s", "11s", "1m", "1h", "7d"),
     amounts: fc.record(
       { dataSize: fc.constantFrom("1MB", "20GiB", "3TB"), changeRate: fc.constantFrom("1kB/s", "80MiB/s") },
@@ -88,6 +89,7 @@ test("every plan that is written passes a strict check, and states what was aske
       assert.ok(analysis.plan !== null);
       const { plan, explanation } = analysis;
       assert.deepEqual(plan, chosen.plan);
+      assert.ok(plan.strategy.whenReplicaLost !== "continue" || options.allowUnprotectedWrites);
       assert.deepEqual([variantOf(plan), plan.workload.engine], [chosen.id, requirements.engine]);
       assert.deepEqual(plan.objectives.at(-1), requirements.objective);
       const allowedMs = requirements.objective.recoveryTimeMs * (chosen.toleranceMs === null ? 1 : 0.75);
@@ -107,7 +109,7 @@ test("the simplest strategy that meets the objectives is chosen", async () => {
     [{ rto: "4h", rpo: "1h", dataSize: "100GiB" }, "backup-restore"],
     [{ rto: "4h", rpo: "1h", dataSize: "100TiB" }, "transaction-asynchronous"],
     [{ rto: "4h", rpo: "1h" }, "transaction-asynchronous"],
-    [{ sites: "a,b", rto: "15m" }, "transaction-synchronous"],
+    [{ sites: "a,b", rto: "15m", allowUnprotectedWrites: true }, "transaction-synchronous"],
     [{ sites: "a:x,b:x,c:y,d:z,e:z", survive: "region" }, "transaction-synchronous"],
     [{ engine: "etcd" }, "distributed-strong"],
     [{ engine: "cassandra" }, "distributed-strong"],
@@ -116,6 +118,26 @@ test("the simplest strategy that meets the objectives is chosen", async () => {
   ];
   for (const [options, id] of cases)
     assert.equal((await init(options)).chosen?.id, id, JSON.stringify(options));
+});
+
+test("writes continue without a standby only on request", async () => {
+  const refused = await init({ witness: "london" });
+  assert.equal(refused.chosen, null);
+  for (const id of ["transaction-synchronous", "volume-synchronous"] as const)
+    assert.match(reasonOf(refused, id), /--allow-unprotected-writes/);
+  const { chosen } = await init({ witness: "london", allowUnprotectedWrites: true });
+  assert.equal(chosen?.plan.strategy.whenReplicaLost, "continue");
+});
+
+test("a plan has user databases and TLS wherever they are supported", async () => {
+  const backups = { rto: "4h", rpo: "1h", dataSize: "1GB" };
+  for (const options of [{}, { engine: "mariadb" }, { rpo: "10s" }, backups]) {
+    const report = await init(options);
+    const text = planText(report.chosen ?? assert.fail("no plan"), report);
+    assert.match(text, /^ {4}databases: yours .*^ {2}certificates: required /ms, JSON.stringify(options));
+  }
+  const eventual = await init({ engine: "cassandra", rpo: "1m" }, "distributed-eventual");
+  assert.match(reportLines(eventual).join("\n"), /only the sample ledger.*do not support TLS/s);
 });
 
 test("no strategy is said to meet an RPO unless its lag is bounded", async () => {
@@ -157,7 +179,13 @@ test("each strategy that misses the objectives says why", async () => {
 });
 
 test("backup and restore uses a cold site and a witness, and a ledger-only strategy is labelled", async () => {
-  const report = await init({ sites: "a,b,c,d", rto: "4h", rpo: "1h", dataSize: "1GB" });
+  const report = await init({
+    sites: "a,b,c,d",
+    rto: "4h",
+    rpo: "1h",
+    dataSize: "1GB",
+    allowUnprotectedWrites: true,
+  });
   assert.deepEqual(
     report.chosen?.plan.sites.map(({ witness }) => witness === true),
     [false, false, true],

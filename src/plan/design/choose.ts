@@ -1,6 +1,6 @@
 // Judges each variant against the requirements, and chooses one. The judgement is that of `outlast check --strict`,
 // applied to the text that would be written, together with the strategy's worst-case estimate.
-import type { Plan } from "../../core/plan/plan.ts";
+import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { formatShortDuration } from "../../core/text/quantities.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
 import type { RecoveryEstimate } from "../../strategies/estimate.ts";
@@ -11,13 +11,15 @@ import { analysePlan } from "../analysis/analyse.ts";
 import { parsePlanSource } from "../parse.ts";
 import { planDocumentSchema } from "../schema/document.ts";
 import { toPlan } from "../to-plan.ts";
-import { commentedPlan, supportsUserDatabases } from "./commented-plan.ts";
+import { commentedPlan, withUserDatabasesAndTls } from "./commented-plan.ts";
 import type { Requirements } from "./requirements.ts";
 import { deriveVariant, healthTimingFor, VARIANT_IDS, type VariantId, variantById } from "./variants.ts";
 
 /** The part of the RTO objective that a tolerance may not use up, because the estimate assumes machines that are not overloaded. */
 export const RTO_MARGIN = 0.25;
 const TOLERANCE_STEP_MS = 1_000;
+const TOO_FEW_STANDBYS =
+  "after one failure no synchronous standby is left, so writes either block, which misses the RTO, or have no second copy, which risks the RPO; --allow-unprotected-writes accepts the latter";
 
 export interface VariantFigures {
   /** For clients that use DNS, including the operator's decision if one is needed. */
@@ -170,7 +172,7 @@ async function evaluate(
       "it acknowledges a write before another site has it, so it cannot meet an RPO of 0s",
     );
   if (variant.kind === "unavailable") return refused("misses", variant.reason);
-  const plan = await withBoundedLag(variant.plan);
+  const plan = await withBoundedLag(withUserDatabasesAndTls(variant.plan));
   const witness = requirements.sites.find(({ isWitness }) => isWitness)?.name;
   if (plan.sites.some((site) => site.name === witness && site.witness !== true))
     return refused("misses", `${witness} would have to hold data, but it is a witness`);
@@ -181,13 +183,15 @@ async function evaluate(
   const isExplained = missed.length > 0 && evaluated.estimate.worstRtoMs !== null;
   const reasons = isExplained ? missed : [...missed, ...(await strictProblems(plan))];
   if (reasons.length > 0) return { ...evaluated, verdict: "misses", reasons };
+  if (plan.strategy.whenReplicaLost === "continue" && !requirements.allowsUnprotectedWrites)
+    return { ...evaluated, verdict: "misses", reasons: [TOO_FEW_STANDBYS] };
   if (estimate.restore?.dataBytes === null)
     return {
       ...evaluated,
       verdict: "unknown",
       reasons: ["the time to restore depends on the data size: give --data-size"],
     };
-  const usable = { ...evaluated, userDatabases: supportsUserDatabases(plan), plan };
+  const usable = { ...evaluated, userDatabases: hasUserDatabases(plan), plan };
   if (evaluated.estimate.worstRpoMs !== null) return { ...usable, verdict: "meets", reasons: [] };
   const reason =
     "its replication lag usually meets the RPO, but has no bound; --strategy selects it nevertheless";

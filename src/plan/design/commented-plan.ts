@@ -29,6 +29,7 @@ const COMMENTS: Readonly<Record<string, string>> = {
     "A lab assigns addresses. To install on servers, add each site's address. A witness only votes, and holds no data.",
   links: "A lab emulates these round trips.",
   clientRoundTrip: "from clients to their local site",
+  "workload.databases": "you manage the databases, roles and settings",
   "workload.dataSize": "used to estimate restores",
   "workload.changeRate": "log volume, compared with the links' bandwidth",
   "workload.electionTimeout": "how long the leader may be silent before an election",
@@ -42,6 +43,7 @@ const COMMENTS: Readonly<Record<string, string>> = {
   "strategy.tolerance": "how long the primary may be silent before a failover",
   "strategy.conflicts": "resolves concurrent writes to one row",
   "strategy.level": "the replicas that a request waits for",
+  certificates: "TLS between all sites",
   objectives: "A drill passes only if it measures at most this downtime (RTO) and data loss (RPO).",
   "balancer.hostname": "replace with the name that clients connect to",
   "balancer.health": "a site is down after `fall` failed checks",
@@ -56,7 +58,6 @@ export interface PlanComments {
   readonly header?: readonly string[];
   /** By index in `spec.links`. */
   readonly links?: readonly (string | null)[];
-  readonly canHoldUserDatabases?: boolean;
 }
 
 /** Replaces control characters and line separators, which a database or a file name can contain. */
@@ -78,20 +79,20 @@ function addComment(document: Document, key: string, text: string): void {
   else pair.value.comment = commentOf(text);
 }
 
-/** Whether the plan stays valid with `databases: yours`. */
-export function supportsUserDatabases(plan: Plan): boolean {
+/** Returns `plan` unchanged if its engine or strategy does not support the value. */
+function withValueIfValid(plan: Plan, key: string, value: string): Plan {
   const document = new Document(parse(formatPlan(plan)));
-  document.setIn(pathOf("workload.databases"), "yours");
+  document.setIn(pathOf(key), value);
   document.deleteIn(pathOf("balancer.port"));
-  return "plan" in parsePlan(document.toString(), plan.name);
+  const parsed = parsePlan(document.toString(), plan.name);
+  return "plan" in parsed ? parsed.plan : plan;
 }
 
-const LEDGER_COMMENT = 'Runs the sample ledger. For your own databases, add "databases: yours".';
+/** Adds `databases: yours` and `certificates: required`, each if the engine and strategy support it. */
+export const withUserDatabasesAndTls = (plan: Plan): Plan =>
+  withValueIfValid(withValueIfValid(plan, "workload.databases", "yours"), "certificates", "required");
 
-export function commentedPlan(
-  plan: Plan,
-  { header = [], links = [], canHoldUserDatabases = false }: PlanComments = {},
-): string {
+export function commentedPlan(plan: Plan, { header = [], links = [] }: PlanComments = {}): string {
   // kubectl and Ansible read YAML 1.1, in which an unquoted name such as no or on is a boolean.
   const document = new Document(respellKeys(parse(formatPlan(plan)), "key").value, { compat: "yaml-1.1" });
   for (const key of OMITTED) document.deleteIn(pathOf(key));
@@ -104,11 +105,7 @@ export function commentedPlan(
     ...ON_ONE_LINE.map((key) => document.getIn(pathOf(key), true)),
   ];
   for (const node of short) if (isCollection(node)) node.flow = true;
-  for (const [key, text] of Object.entries({
-    ...COMMENTS,
-    ...(canHoldUserDatabases ? { workload: LEDGER_COMMENT } : {}),
-  }))
-    addComment(document, key, text);
+  for (const [key, text] of Object.entries(COMMENTS)) addComment(document, key, text);
   for (const [index, node] of itemsOf("links").entries()) {
     const text = links[index] ?? null;
     if (isNode(node) && text !== null) node.comment = commentOf(text);

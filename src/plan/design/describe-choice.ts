@@ -1,6 +1,6 @@
 // Describes what `outlast init` found and chose: on the terminal, as JSON, and in the plan's comments. Pure.
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
-import { dataSites } from "../../core/plan/plan.ts";
+import { dataSites, hasUserDatabases } from "../../core/plan/plan.ts";
 import { formatDuration, formatPlural, formatShortDuration } from "../../core/text/quantities.ts";
 import { shellQuote } from "../../core/text/shell-quote.ts";
 import { textTable } from "../../core/text/text-table.ts";
@@ -89,11 +89,8 @@ function detectionLine(
   return `Failure detection tolerates ${formatDurationMs(toleranceMs)} of silence, ${limit}.`;
 }
 
-const holdsUserDatabases = ({ id }: ChosenPlan, variants: readonly VariantVerdict[]): boolean =>
-  variants.some((each) => each.id === id && each.userDatabases === true);
-
 /** What the plan chose and why, without the file's name. */
-function choiceLines(chosen: ChosenPlan, { requirements, survey, variants }: InitReport): string[] {
+function choiceLines(chosen: ChosenPlan, { requirements, survey }: InitReport): string[] {
   const { id, plan, estimate } = chosen;
   const { recoveryTimeMs } = requirements.objective;
   const spareMs = recoveryTimeMs - (estimate.worstRtoMs ?? 0);
@@ -108,11 +105,21 @@ function choiceLines(chosen: ChosenPlan, { requirements, survey, variants }: Ini
     detectionLine(chosen, requirements),
     `The worst RTO is estimated at ${formatShortDuration(estimate.worstRtoMs)}, which is ${Math.floor((100 * spareMs) / recoveryTimeMs)}% below the objective.`,
     ...estimate.restoreAssumptions.map((text) => `  ${text}`),
-    ...(holdsUserDatabases(chosen, variants)
+    ...(hasUserDatabases(plan)
       ? []
       : [
-          "With this engine and strategy, Outlast runs only the sample ledger so far, not your own databases.",
+          "With this engine and strategy, Outlast runs only the sample ledger so far, not your own databases. To install it on servers, add 'databases: ledger' to spec.workload.",
         ]),
+    ...(plan.certificates === "required"
+      ? []
+      : [
+          "This engine and strategy do not support TLS. To install on servers, add a tunnel (spec.eastWest), or accept clear text with 'certificates: none'.",
+        ]),
+    ...(plan.strategy.whenReplicaLost === "continue"
+      ? [
+          "Without a standby, writes continue (whenReplicaLost: continue). A second failure before one returns can lose them.",
+        ]
+      : []),
     ...(estimate.worstRpoMs === null
       ? ["Replication lag has no bound: if it exceeds the RPO objective, a site failure can lose more."]
       : []),
@@ -151,11 +158,7 @@ export function planText(chosen: ChosenPlan, report: InitReport): string {
       requirements.distances.find((each) => each.between.join() === between.join()) ?? {};
     return kilometres === null ? null : `estimated from ${kilometres} km: ${KILOMETRE_RULE}`;
   });
-  return commentedPlan(chosen.plan, {
-    header,
-    links,
-    canHoldUserDatabases: holdsUserDatabases(chosen, variants),
-  });
+  return commentedPlan(chosen.plan, { header, links });
 }
 
 function nextCommands({ plan, estimate }: ChosenPlan, file: string): string[] {

@@ -32,6 +32,8 @@ export interface Requirements {
   readonly changeBytesPerSecond: number | null;
   /** The time that an operator needs to start a failover that is not automatic. */
   readonly decisionMs: number;
+  /** The plan may have `whenReplicaLost: continue`. */
+  readonly allowsUnprotectedWrites: boolean;
 }
 
 /** The options as they were typed. */
@@ -47,6 +49,7 @@ export interface RequirementOptions {
   readonly rpo?: string;
   readonly dataSize?: string;
   readonly changeRate?: string;
+  readonly allowUnprotectedWrites?: boolean;
 }
 
 export interface Interviewer {
@@ -279,5 +282,6 @@ export async function collectRequirements(
     dataBytes,
     changeBytesPerSecond: fromOptions.changeBytesPerSecond ?? rate,
     decisionMs: fromOptions.decisionMs,
+    allowsUnprotectedWrites: options.allowUnprotectedWrites === true,
   };
 }

@@ -127,6 +127,10 @@ export function build(): Command {
     .addOption(
       new Option("--strategy <name>", "use this strategy, if it meets the objectives").choices(VARIANT_IDS),
     )
+    .option(
+      "--allow-unprotected-writes",
+      "if a failure leaves no synchronous standby, let writes continue without one (whenReplicaLost: continue)",
+    )
     .option("--from <url>", "read the version, size, write rate and replicas of a running PostgreSQL server")
     .option("--sample <s>", "seconds for which --from samples the write rate", numberBetween(1, 600), 10)
     .addOption(outputOption())
