@@ -153,6 +153,12 @@ export const FAILOVER_ERRORS = {
       "The agent cannot check or change its fence, for example because nft or ip no longer runs. The site cannot be promoted.",
     remedy: "Fix the error in the message. If nft or ip fails, reinstall nftables and iproute2.",
   },
+  STORE_NOT_FILTERED: {
+    exitCodes: [1],
+    meaning:
+      "The agent cannot install the nftables rules that admit only the plan's sites to the consensus store. The store runs, and any machine can connect to its ports.",
+    remedy: "Install nftables, and run the agent with CAP_NET_ADMIN, also at a witness.",
+  },
   FIREWALL_BYPASSED: {
     exitCodes: [1, 3],
     meaning:

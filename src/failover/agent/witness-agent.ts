@@ -36,6 +36,7 @@ export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   | "storeEngine"
   | "storeInstalled"
   | "openStore"
+  | "startStoreFilter"
   | "tokenFileOverride"
   | "drills"
   | "clock"
@@ -62,7 +63,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const lock = await tryFileLock(join(dataDirectory, "lock"));
   if (lock === null) throw dataDirectoryLocked(dataDirectory);
   stack.defer(() => lock.close());
-  const { storeMember, storeClient, peerStores } = stack.use(
+  const { storeMember, storeClient, peerStores, storeFilter } = stack.use(
     await startStoreAccess({
       ...options,
       self,
@@ -148,7 +149,11 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   stack.use(
     await startAgentServer(self.address, {
       site,
-      status: () => ({ ...witnessStatus(observations()), heldForMs: factAgesMs(ages, clock.nowMs()) }),
+      status: () => ({
+        ...witnessStatus(observations()),
+        problems: storeFilter.problems(),
+        heldForMs: factAgesMs(ages, clock.nowMs()),
+      }),
       report: () => witnessReport(observations()),
       peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,

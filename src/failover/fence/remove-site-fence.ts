@@ -1,4 +1,4 @@
-// Removes the fence's rules and routes when a site is decommissioned. An agent that exits leaves its fence in place,
+// Removes the fence's rules and routes, and the store's filter, when a site is decommissioned. An agent that exits leaves its fence in place,
 // closed.
 import { isFencedEngineAddress } from "../../core/plan/site-address.ts";
 import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
@@ -8,11 +8,12 @@ import { buildFenceSpec } from "./build-spec.ts";
 import { removeKernelFence } from "./kernel/remove.ts";
 import type { NetworkTools } from "../../platform/linux/network-tools.ts";
 import { removePartition } from "../../platform/linux/site-partition.ts";
-import { provideSystemTools } from "../../platform/provisioning/system-tools.ts";
-import { findExecutable } from "../../platform/runtime/process.ts";
+import { findSystemTool, provideSystemTools } from "../../platform/provisioning/system-tools.ts";
+import { applyNftScript } from "../../platform/linux/nftables.ts";
+import { storeFilterRemovalRules } from "./store-filter.ts";
 
 /**
- * Without a fence, only a drill's leftover rules are removed. `cacheDirectory` holds the tools that the agent downloaded.
+ * A witness has only the store's filter and a drill's leftover rules. `cacheDirectory` holds the tools that the agent downloaded.
  */
 export async function removeSiteFence(
   workload: string,
@@ -21,7 +22,7 @@ export async function removeSiteFence(
   signal: AbortSignal,
 ): Promise<void> {
   const engineAddresses = localAddresses().filter(isFencedEngineAddress);
-  if (engineAddresses.length === 0) return await removeDrillRules(workload);
+  if (engineAddresses.length === 0) return await removeUnfencedSiteRules(workload, cacheDirectory, signal);
   const tools = orThrow(await provideSystemTools(["ip", "nft", "conntrack"], cacheDirectory, signal))
     .paths as unknown as NetworkTools;
   // A site that has changed its address family has both addresses.
@@ -39,13 +40,17 @@ export async function removeSiteFence(
     await removeKernelFence(tools, { ...spec, dataDirectory }, signal);
   }
   await removePartition(tools, workload);
+  await applyNftScript(tools, storeFilterRemovalRules(workload), signal);
 }
 
-/**
- * Removes the inert rules left by an agent that was killed during a drill. Without a fence, nft is not downloaded just
- * for this.
- */
-async function removeDrillRules(workload: string): Promise<void> {
-  const nft = process.getuid?.() === 0 ? await findExecutable("nft") : null;
-  if (nft !== null) await removePartition({ nft }, workload);
+/** nft is not downloaded for this: if the agent had none, it has installed no rules. */
+async function removeUnfencedSiteRules(
+  workload: string,
+  cacheDirectory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const nft = process.getuid?.() === 0 ? await findSystemTool("nft", cacheDirectory) : null;
+  if (nft === null) return;
+  await removePartition({ nft }, workload);
+  await applyNftScript({ nft }, storeFilterRemovalRules(workload), signal);
 }

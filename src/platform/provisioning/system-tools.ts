@@ -170,6 +170,13 @@ export async function provideSystemTools(
   return done({ paths, sources });
 }
 
+/** Finds a tool on PATH, or where `provideSystemTools([name])` has unpacked it. Downloads nothing. */
+export const findSystemTool = async (name: SystemToolName, cacheDirectory: string): Promise<string | null> =>
+  (await findExecutable(name)) ??
+  (await findExecutable(name, [
+    join(cacheDirectory, "tools", await cacheKey([sourceOf(name).package]), "bin"),
+  ]));
+
 async function build(
   stagingDirectory: string,
   directory: string,

@@ -14,6 +14,7 @@ import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { buildFenceSpec } from "../../failover/fence/build-spec.ts";
 import type { Fence } from "../../failover/fence/contract.ts";
 import { startKernelFence } from "../../failover/fence/kernel/fence.ts";
+import { startStoreFilter } from "../../failover/fence/store-filter.ts";
 import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
 import type { SafetyRules } from "../../failover/state-machine/safety-rules.ts";
 import { openEtcdStore } from "../../failover/store/etcd/store.ts";
@@ -24,7 +25,7 @@ import type { SiteAgentOptions } from "../contract.ts";
 
 type WiringOptions = Omit<
   FailoverAgentOptions,
-  "storeEngine" | "storeInstalled" | "openStore" | "startFence" | "rules"
+  "storeEngine" | "storeInstalled" | "openStore" | "startStoreFilter" | "startFence" | "rules"
 >;
 
 /** A deliberate defect for positive controls. No command-line option can enable it. */
@@ -78,7 +79,10 @@ export async function wireFailoverAgent(
   });
 }
 
-type WitnessWiringOptions = Omit<WitnessAgentOptions, "storeEngine" | "storeInstalled" | "openStore">;
+type WitnessWiringOptions = Omit<
+  WitnessAgentOptions,
+  "storeEngine" | "storeInstalled" | "openStore" | "startStoreFilter"
+>;
 
 /** A witness needs only the store's binaries. */
 export const wireWitnessAgent = async (
@@ -115,6 +119,14 @@ async function storeParts(
     storeInstalled: requireProvisioned(
       await storeEngine.provision(null, signal, storeMemberDirectory(dataDirectory)),
     ),
+    startStoreFilter: (address: string, peers: readonly string[]) =>
+      startStoreFilter({
+        workload: plan.name,
+        address,
+        peers,
+        cacheDirectory: defaultCacheDirectory(),
+        clock,
+      }),
     openStore: (address: string) =>
       openEtcdStore(address, PORTS.storeClient, { clock, root: `outlast/${plan.name}/` }),
   };

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type EngineKind, type Plan, PORTS } from "../../../src/core/plan/plan.ts";
+import { type EngineKind, type Plan } from "../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { startEtcdClient } from "../../../src/platform/protocols/etcd/client.ts";
 import { Maintenance } from "../../../src/platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
@@ -15,6 +15,7 @@ import { startClientProcess } from "../../support/rig/client-process.ts";
 import { logProgress, missingWritesAt, runRigDrill } from "../../support/rig/rig-drill.ts";
 import { RIG_SITES, rigAddressOf, type RigSiteName, setRigPartition } from "../../support/rig/sites.ts";
 import { type AcknowledgedWrite, printWrittenIds, runWriter } from "../../support/rig/writer.ts";
+import { startStoreRelay } from "../../support/rig/store-relay.ts";
 import { until } from "../../support/until.ts";
 
 const [role = "main", engineName = "", directory = "", example = "", ...scenarios] = process.argv.slice(2);
@@ -326,8 +327,9 @@ async function rebootPrimary(original: Cast) {
     return epoch != null && other?.recovery?.logEpoch === epoch && other.recovery.store.inContact;
   });
   // It joins as a learner, whose loss would leave the quorum intact.
+  await using relay = await startStoreRelay(standby);
   await until("the standby votes", 60_000, async () => {
-    await using etcd = startEtcdClient(rigAddressOf(standby), PORTS.storeClient);
+    await using etcd = startEtcdClient(rigAddressOf(standby), relay.port);
     const options = { signal: AbortSignal.timeout(2_000), readOnly: true };
     const status = await etcd.call(Maintenance.method.status, {}, options);
     return status.kind === "done" && !status.value.isLearner;

@@ -4,7 +4,7 @@
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Plan, PORTS, type WhenReplicaLost } from "../../../src/core/plan/plan.ts";
+import { type Plan, type WhenReplicaLost } from "../../../src/core/plan/plan.ts";
 import { moveEtcdLeader } from "../../../src/engines/etcd/cluster/membership.ts";
 import { ETCD_PORTS } from "../../../src/engines/etcd/ports.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
@@ -16,6 +16,7 @@ import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../support/rig/served-epoch-loss.ts";
 import { RIG_SITES, rigAddressOf } from "../../support/rig/sites.ts";
 import { type WriteAttempt, writeAtAll } from "../../support/rig/two-clients.ts";
+import { startStoreRelay } from "../../support/rig/store-relay.ts";
 import { until } from "../../support/until.ts";
 import { disksAreEqual, VOLUME_SITES } from "./volume-sites.ts";
 
@@ -99,10 +100,11 @@ async function countMissing(agents: RigAgents, acknowledged: string[]): Promise<
 async function revertWholeStandby(agents: RigAgents, isStoreLeader: boolean): Promise<unknown> {
   const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
   const leader = isStoreLeader ? reverted : "london";
-  const ports = { ...ETCD_PORTS, client: PORTS.storeClient };
   await until(`${leader} leads the store`, 60_000, async () => {
     for (const name of RIG_SITES) {
       const member = { name, address: rigAddressOf(name) };
+      await using relay = await startStoreRelay(name);
+      const ports = { ...ETCD_PORTS, client: relay.port };
       // Every member but the leader refuses.
       if ((await moveEtcdLeader(member, leader, AbortSignal.timeout(5_000), ports)).kind === "done")
         return true;

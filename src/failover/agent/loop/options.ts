@@ -21,6 +21,7 @@ import type {
   ReplicationPorts,
 } from "../../../engines/contracts/engine.ts";
 import type { Fence, FenceTimings } from "../../fence/contract.ts";
+import type { StoreFilter } from "../../fence/store-filter.ts";
 import { type EnforcedRegions, enforcedRegionsOf } from "../../state-machine/regions.ts";
 import type { SafetyRules } from "../../state-machine/safety-rules.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -57,6 +58,7 @@ export interface FailoverAgentOptions {
   readonly storeInstalled: EngineInstallation;
   /** Opens a client for the store member at this address. */
   readonly openStore: (address: string) => ConsensusStore;
+  readonly startStoreFilter: (address: string, peers: readonly string[]) => Promise<StoreFilter>;
   readonly startFence: (target: FenceTarget) => Promise<Fence>;
   /** If null, no front-end is started. */
   readonly frontendArgv: readonly string[] | null;

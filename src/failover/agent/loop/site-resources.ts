@@ -46,6 +46,7 @@ export interface SiteResources {
   readonly storeMember: StoreAccess["storeMember"];
   readonly storeClient: StoreAccess["storeClient"];
   readonly peerStores: StoreAccess["peerStores"];
+  readonly storeFilter: StoreAccess["storeFilter"];
   readonly authors: ReturnType<typeof authorsOf>;
   readonly member: DataMember;
 }
@@ -89,7 +90,7 @@ export async function acquireSiteResources(
     }),
   );
   const authors = authorsOf(site);
-  const { storeMember, storeClient, peerStores } = stack.use(
+  const { storeMember, storeClient, peerStores, storeFilter } = stack.use(
     await startStoreAccess({
       ...options,
       self: plan.self,
@@ -106,7 +107,17 @@ export async function acquireSiteResources(
   // The survivor of a forced recovery goes on without standbys, whatever the plan says.
   const memberSpec = peerStores.ownRecovery === null ? spec : { ...spec, continuesWithoutStandby: true };
   const member = stack.use(await startDataMember({ ...options, spec: memberSpec }));
-  return { metadataFile, spec: memberSpec, fence, storeMember, storeClient, peerStores, authors, member };
+  return {
+    metadataFile,
+    spec: memberSpec,
+    fence,
+    storeMember,
+    storeClient,
+    peerStores,
+    storeFilter,
+    authors,
+    member,
+  };
 }
 
 function metadataInNewStore(

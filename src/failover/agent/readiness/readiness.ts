@@ -117,6 +117,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
         return isSkipped ? [] : await standbyChecks.restartProblems(signal);
       },
     },
+    { name: "the store's filter", run: async () => context.storeFilter.problems() },
     { name: "divergent writes", run: () => unreviewedWriteProblems(options.dataDirectory) },
     { name: "restored backups", run: () => unreviewedRestoreProblems(options.dataDirectory) },
     { name: "the password file", run: syncPassword },

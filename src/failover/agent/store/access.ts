@@ -1,6 +1,7 @@
 // Starts the local store member and the clients for all members. If an operator has declared sites lost, the store is
 // replaced first (replacement.ts).
 import type { Plan } from "../../../core/plan/plan.ts";
+import type { StoreFilter } from "../../fence/store-filter.ts";
 import { type PeerStores, trackPeerStores } from "../forced-recovery/peer-stores.ts";
 import { forcedRecoveryKey, generationOf, readForcedRecovery } from "../forced-recovery/record.ts";
 import type { FailoverAgentOptions, FailoverPlan } from "../loop/options.ts";
@@ -12,7 +13,14 @@ export interface StoreAccessOptions
   extends Pick<FailoverPlan, "self" | "voters">,
     Pick<
       FailoverAgentOptions,
-      "site" | "dataDirectory" | "storeEngine" | "storeInstalled" | "openStore" | "clock" | "log"
+      | "site"
+      | "dataDirectory"
+      | "storeEngine"
+      | "storeInstalled"
+      | "openStore"
+      | "startStoreFilter"
+      | "clock"
+      | "log"
     > {
   readonly plan: Plan;
   readonly authors: readonly string[];
@@ -28,6 +36,7 @@ export interface StoreAccess extends AsyncDisposable {
   readonly storeMember: StoreMember;
   readonly storeClient: StoreClient;
   readonly peerStores: PeerStores;
+  readonly storeFilter: StoreFilter;
 }
 
 /** Throws OutlastError (PORT_IN_USE, STORE_NOT_FOUNDED). */
@@ -36,6 +45,12 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
   const directory = storeDirectory(options.dataDirectory);
   const peers = voters.filter(({ name }) => name !== site);
   await using stack = new AsyncDisposableStack();
+  const storeFilter = stack.use(
+    await options.startStoreFilter(
+      self.address,
+      peers.map(({ address }) => address),
+    ),
+  );
   const seedEntries = await abandonStore(directory, options.forgetStore, clock);
   const recovery = await readForcedRecovery(directory);
   const peerStores = trackPeerStores(recovery, peers);
@@ -77,5 +92,11 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
     await seedStore(directory, store, seedEntries, clock);
   }
   const ownedStack = stack.move();
-  return { storeMember, storeClient, peerStores, [Symbol.asyncDispose]: () => ownedStack.disposeAsync() };
+  return {
+    storeMember,
+    storeClient,
+    peerStores,
+    storeFilter,
+    [Symbol.asyncDispose]: () => ownedStack.disposeAsync(),
+  };
 }

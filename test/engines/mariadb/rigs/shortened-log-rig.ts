@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { orThrow } from "../../../../src/core/outcome.ts";
-import { type Plan, PORTS } from "../../../../src/core/plan/plan.ts";
+import { type Plan } from "../../../../src/core/plan/plan.ts";
 import { openEtcdStore } from "../../../../src/failover/store/etcd/store.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { listDirectory, removeTree } from "../../../../src/platform/runtime/files/files.ts";
@@ -12,6 +12,7 @@ import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../../support/rig/served-epoch-loss.ts";
 import { RIG_SITES, rigAddressOf, type RigSiteName } from "../../../support/rig/sites.ts";
+import { startStoreRelay } from "../../../support/rig/store-relay.ts";
 import { until } from "../../../support/until.ts";
 import { patient } from "../../../support/rig/patient-plan.ts";
 import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
@@ -232,7 +233,8 @@ async function resumeAsynchronously(agents: RigAgents) {
 
 /** Until then, `history` gives the loss as unknown in any case. */
 async function untilRejoinIsRecorded(site: RigSiteName, epoch: number): Promise<void> {
-  await using store = openEtcdStore(rigAddressOf(site), PORTS.storeClient, { root: "outlast/" });
+  await using relay = await startStoreRelay(site);
+  await using store = openEtcdStore(rigAddressOf(site), relay.port, { root: "outlast/" });
   await until(`the rejoin of ${site} is recorded`, 30_000, async () => {
     const { entries } = orThrow(await store.read({ prefixes: [""] }, AbortSignal.timeout(10_000)));
     return entries.some(({ key }) => new RegExp(`past/returned/0*${epoch}-${site}$`).test(key));
