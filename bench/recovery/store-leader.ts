@@ -23,9 +23,14 @@ export interface LeaderChange {
   readonly term: number;
 }
 
+export type StoreConnector = (address: string) => Promise<EtcdClient>;
+
+/** The store admits only the sites. */
+const fromASite: StoreConnector = async (address) => startEtcdClient(address, PORTS.storeClient);
+
 /** Returns null if the member does not respond. */
-async function storeStatus(address: string): Promise<StoreStatus | null> {
-  await using etcd = startEtcdClient(address, PORTS.storeClient);
+async function storeStatus(address: string, connect: StoreConnector): Promise<StoreStatus | null> {
+  await using etcd = await connect(address);
   return await askStatus(etcd);
 }
 
@@ -41,8 +46,11 @@ const leads = (status: StoreStatus | null | undefined) =>
   status != null && status.leader === status.member && status.leader !== 0n;
 
 /** Returns null if no member claims to be the leader. */
-export async function storeLeader(addresses: readonly string[]): Promise<string | null> {
-  const statuses = await Promise.all(addresses.map(storeStatus));
+export async function storeLeader(
+  addresses: readonly string[],
+  connect: StoreConnector,
+): Promise<string | null> {
+  const statuses = await Promise.all(addresses.map((address) => storeStatus(address, connect)));
   return addresses[statuses.findIndex(leads)] ?? null;
 }
 
@@ -54,14 +62,15 @@ export async function leadAt(
   addresses: readonly string[],
   triesMax: number,
   refused: (what: string) => void,
+  connect: StoreConnector = fromASite,
 ): Promise<boolean> {
   for (let tries = 0; tries < triesMax; tries += 1) {
-    const statuses = await Promise.all(addresses.map(storeStatus));
+    const statuses = await Promise.all(addresses.map((address) => storeStatus(address, connect)));
     const [own] = statuses;
     if (leads(own)) return true;
     const from = addresses[statuses.findIndex(leads)];
     if (from !== undefined && own != null) {
-      await using etcd = startEtcdClient(from, PORTS.storeClient);
+      await using etcd = await connect(from);
       const signal = AbortSignal.timeout(2_000);
       const moved = await etcd.call(Maintenance.method.moveLeader, { targetID: own.member }, { signal });
       if (moved.kind !== "done") refused(moved.failure.what);

@@ -13,7 +13,9 @@ import {
   type RigSiteName,
   RIG_SITES,
 } from "../../test/support/rig/sites.ts";
-import { leadAt, storeLeader } from "../recovery/store-leader.ts";
+import { startEtcdClient } from "../../src/platform/protocols/etcd/client.ts";
+import { startStoreRelay } from "../../test/support/rig/store-relay.ts";
+import { leadAt, type StoreConnector, storeLeader } from "../recovery/store-leader.ts";
 import type { Applied, Hands } from "./apply-faults.ts";
 import type { Fault, FaultKind, Target } from "./drill.ts";
 import type { Links } from "./links.ts";
@@ -41,6 +43,12 @@ type Apply = (site: RigSiteName, fault: Fault) => Promise<Applied>;
 
 const THAWED_MS = 30;
 const AGAIN_MS = 100;
+/** The relays end with the rig's namespaces. */
+let relays: Promise<readonly { readonly port: number }[]> | null = null;
+const throughRelay: StoreConnector = async (address) => {
+  const started = await (relays ??= Promise.all(RIG_SITES.map(startStoreRelay)));
+  return startEtcdClient(address, started[RIG_SITES.map(rigAddressOf).indexOf(address)]?.port ?? 0);
+};
 const LEADER_TRIES = 8;
 
 /** A process at a site, as that site's shell sees it. */
@@ -99,7 +107,7 @@ export function handsOf(options: HandsOptions): Hands {
   }
   async function siteOf(target: Target): Promise<RigSiteName> {
     if (target === "store leader") {
-      const leader = await storeLeader(RIG_SITES.map(rigAddressOf));
+      const leader = await storeLeader(RIG_SITES.map(rigAddressOf), throughRelay);
       return RIG_SITES.find((site) => rigAddressOf(site) === leader) ?? primaryNow();
     }
     const primary = primaryNow();
@@ -242,8 +250,11 @@ export function handsOf(options: HandsOptions): Hands {
     "move-store-leader": async (site) => {
       const others = RIG_SITES.filter((other) => other !== site);
       const refusals: string[] = [];
-      const moved = await leadAt([site, ...others].map(rigAddressOf), LEADER_TRIES, (what) =>
-        refusals.push(what),
+      const moved = await leadAt(
+        [site, ...others].map(rigAddressOf),
+        LEADER_TRIES,
+        (what) => refusals.push(what),
+        throughRelay,
       );
       return { on: site, heal: null, said: moved ? "it leads there" : `it does not: ${refusals.at(-1)}` };
     },
