@@ -15,6 +15,7 @@ import { requestAndFollowOperation } from "../failover/client/run-operation.ts";
 import { requestAndFollowWorkflow } from "../failover/client/run-workflow.ts";
 import { loadPlan } from "../plan/load.ts";
 import { ownUserName } from "../platform/certificates/client-authorization.ts";
+import { sharedAgentToken } from "../platform/certificates/join-token.ts";
 import { type CertificatesOption, loadTlsIdentity } from "../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../platform/runtime/clock.ts";
 import { errorMessage } from "../platform/runtime/error-message.ts";
@@ -40,7 +41,7 @@ export const agentCommand = (name: string, description: string): Command =>
     .addOption(
       new Option(
         "--token-file <path>",
-        "file with an agent's token ('token' in its data directory); not needed with a user certificate",
+        "file with an agent's token ('token' in its data directory); not needed with the join token or a user certificate",
       ).env(TOKEN_VARIABLE),
     )
     .addOption(certificatesOption())
@@ -64,6 +65,8 @@ export const workflowCommand = (name: string, description: string): Command =>
 export async function readTokenFile(path: string | undefined): Promise<string | null> {
   if (path === undefined) {
     if (ownUserName() !== null) return null;
+    const sharedToken = sharedAgentToken();
+    if (sharedToken !== null) return sharedToken;
     throw agentClientError(
       "USAGE",
       "required option '--token-file <path>' not specified",

@@ -46,7 +46,8 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   uninstall: ["outlast uninstall --dry-run"],
   adopt: ["outlast adopt -f plan.yaml --site paris --data /var/lib/postgresql/15/main --dry-run"],
   release: ["outlast release -f plan.yaml --site paris --dry-run"],
-  certificates: ["outlast certificates issue -f plan.yaml --certificates ./certificates"],
+  certificates: ["outlast certificates token -f plan.yaml --region eu-west > gateway-token"],
+  "certificates token": ["outlast certificates token -f plan.yaml --region eu-west > gateway-token"],
   "certificates issue": [
     "outlast certificates issue -f plan.yaml --certificates ./certificates",
     "outlast certificates issue -f plan.yaml --certificates ./certificates --user ada --roles operate",

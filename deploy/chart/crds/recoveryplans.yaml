@@ -229,7 +229,7 @@ spec:
                   properties:
                     engine:
                       type: string
-                      description: The database engine. `postgresql-pair` is two PostgreSQL servers that both accept writes. `program` is any other application, which runs on a replicated volume.
+                      description: "The database engine. `postgresql-pair` is two PostgreSQL servers that both accept writes. `program` is any other application, which runs on a replicated volume. Default: `yours` for a new workload on servers or in Kubernetes; `ledger` in a lab."
                       enum:
                         - etcd
                         - postgresql
@@ -1128,9 +1128,10 @@ spec:
                     - hostname
                 certificates:
                   type: string
-                  description: "With `required`, agents, the consensus store and balancers use mutual TLS and reject peers without a certificate. Not available with eventual consistency. Default: no TLS."
+                  description: "With `required`, agents, the consensus store, replication and balancers use TLS and reject peers without credentials. With `none`, they communicate in clear text, and anyone on the network can control the workload. Default: `required` for a new workload."
                   enum:
                     - required
+                    - none
                 eastWest:
                   type: object
                   description: "Connects the sites and gateways through an encrypted tunnel. Their addresses are then overlay addresses, which stay the same when a site moves to another machine, and only each site's UDP `endpoint` must be reachable. In Kubernetes, the sites then use pod networking instead of the host's network. Adding or removing this key changes the sites' addresses, which a running plan does not support. Default: no tunnel: the sites reach each other's addresses directly."

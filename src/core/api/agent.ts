@@ -301,7 +301,7 @@ export const agentStatusSchema = z.object({
     .optional(),
   /** The problems of a site of a distributed workload, which has no `recovery`. */
   problems: z.array(siteProblem).readonly().optional(),
-  /** This site's certificate, if the plan requires one. `endsAt` is RFC 3339. */
+  /** This site's certificate, if it must be renewed by hand. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** Present while a drill has reserved or isolated this site. */
   drill: drillReservationSchema.optional(),

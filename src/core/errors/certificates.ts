@@ -36,9 +36,10 @@ export const CERTIFICATE_ERRORS = {
   },
   CERTIFICATE_MISSING: {
     exitCodes: [2],
-    meaning: "The plan requires certificates, but a certificate, key or CA file was not found.",
+    meaning:
+      "The workload uses TLS, but the certificates directory has no join token, and lacks a certificate, key or CA file.",
     remedy:
-      "Run `outlast certificates issue` and copy the files to the machine, or specify their directory with `--certificates`.",
+      "Run the command at a site, or specify the directory of a user certificate or of the join token with `--certificates`.",
   },
   CERTIFICATE_NOT_YET: {
     exitCodes: [2],
@@ -76,6 +77,20 @@ export const CERTIFICATE_ERRORS = {
       "A balancer cannot start, because the CA file of its HTTPS health check is missing or unreadable, or holds no valid certificate.",
     remedy:
       "Put the CA certificates in PEM format at spec.balancer.health.https.caFile, readable by the balancer's user, and start the balancer again.",
+  },
+  JOIN_TOKEN_INVALID: {
+    exitCodes: [2],
+    meaning:
+      "The join token is damaged, or belongs to another workload or machine. A site needs the sites' token, and a gateway needs its own.",
+    remedy:
+      "Run `outlast certificates token` at one of the workload's sites, with `--region` for a gateway, and give its output to `outlast install --join`.",
+  },
+  JOIN_TOKEN_MISSING: {
+    exitCodes: [2],
+    meaning:
+      "This machine has no join token. The plan's first site creates it, and every other site and gateway needs one in order to join.",
+    remedy:
+      "Run `outlast certificates token` at one of the workload's sites, with `--region` for a gateway, and give its output to `outlast install --join`. If every site is lost, use the copy that you keep elsewhere.",
   },
   NEEDS_ACCEPT_LOSS: {
     exitCodes: [4],

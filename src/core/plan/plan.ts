@@ -310,9 +310,10 @@ export interface Plan<S extends Strategy = Strategy> {
   readonly mtbfMs?: Readonly<Partial<Record<FailureDomain, number>>>;
   readonly balancer: BalancerSpec;
   /**
-   * Agents, the store and balancers require mutual TLS (docs/how-to/security.md). If absent, traffic is unencrypted.
+   * Whether agents, the store and balancers require mutual TLS (docs/how-to/security.md). If absent, they do if the
+   * machine has a join token.
    */
-  readonly certificates?: "required";
+  readonly certificates?: "required" | "none";
   /** If present, the addresses of sites and gateways are overlay addresses, and none is null. */
   readonly eastWest?: EastWestSpec;
   /** The drills allowed on the plan's own servers. If absent, none are. */

@@ -43,7 +43,7 @@ const STATUS_TIMEOUT_MS = 2_000;
 
 /** A workload may have its own CA, whose files are then in a subdirectory named after the plan. */
 async function identityFor(plan: RoutingPlan, directory: string): Promise<TlsIdentity | null> {
-  if (plan.certificates === undefined) return null;
+  if (plan.certificates !== "required") return null;
   const planDirectory = join(directory, plan.name);
   const certificateDirectory = (await listDirectory(planDirectory)).length > 0 ? planDirectory : directory;
   installCrls(await readHolderCrls(certificateDirectory, ANONYMOUS_OPERATORS));

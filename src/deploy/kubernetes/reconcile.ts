@@ -202,7 +202,7 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
     if (plan?.sites.some(({ name }) => name === site) !== true) continue;
     // A team can create such a StatefulSet in its own namespace, so the plan in it needs permissions of its own.
     if (placement.namespace !== cluster.siteNamespace) {
-      const certificate = plan.certificates === undefined ? [] : [certificatePermission(plan.name)];
+      const certificate = plan.certificates !== "required" ? [] : [certificatePermission(plan.name)];
       const permitted = await cluster.checkPermission({ ...resource, spec: {} }, turn.signal, certificate);
       if (permitted.status !== "True") continue;
     }

@@ -1,7 +1,8 @@
 // Builds the command that starts an etcd member from the plan. Pure.
 import type { Plan } from "../../core/plan/plan.ts";
 import type { EngineInstallation, LaunchSpec, MemberSpec } from "../contracts/engine.ts";
-import { type TlsIdentity, ownTlsIdentity, componentUrl } from "../../platform/certificates/tls-identity.ts";
+import { type TlsFiles, ownTlsIdentity, componentUrl } from "../../platform/certificates/tls-identity.ts";
+import { STORE_ACCESS_NAME } from "../../platform/certificates/token-certificates.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { etcdTimings } from "./cluster/timings.ts";
 import { withTimerSlack } from "../../platform/linux/timer-slack.ts";
@@ -39,7 +40,7 @@ const COMPACTION_RETENTION = "5m";
  * certificate and key on each connection, so renewal needs no restart, but reads the CA only at startup. It also reads
  * the CRL, in DER format, on each connection, provided that one existed at startup.
  */
-const tlsArguments = ({ files }: TlsIdentity): string[] =>
+const tlsArguments = (files: TlsFiles): string[] =>
   ["", "peer-"].flatMap((prefix) => [
     `--${prefix}client-cert-auth=true`,
     `--${prefix}trusted-ca-file=${files.authority}`,
@@ -88,8 +89,11 @@ export function etcdLaunch(
     "--log-outputs=stderr",
   ];
   const identity = ownTlsIdentity();
-  if (identity !== null) argv.push(...tlsArguments(identity));
+  if (identity?.files === null) throw new RangeError("etcd needs its certificate in files");
+  if (identity !== null) argv.push(...tlsArguments(identity.files));
   const isStore = plan.workload.engine !== "etcd";
+  if (isStore && identity?.isFromToken === true)
+    argv.push(...["client", "peer"].map((side) => `--${side}-cert-allowed-hostname=${STORE_ACCESS_NAME}`));
   if (isStore) argv.push(`--backend-batch-interval=${STORE_BATCH_INTERVAL}`);
   if (member.unsafeNoFsync === true) argv.push("--unsafe-no-fsync=true");
   return {

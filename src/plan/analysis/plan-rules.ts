@@ -102,7 +102,7 @@ export const PLAN_RULES: readonly Rule<Input>[] = [
     check({ plan }) {
       const { sites, regions, certificates, eastWest } = plan;
       // A plan without addresses is only for labs.
-      if (certificates !== undefined || sites.some(({ address }) => address === null)) return [];
+      if (certificates === "required" || sites.some(({ address }) => address === null)) return [];
       const gateways = regions.some(({ gateway }) => gateway !== null) ? ", also on gateways" : "";
       const reason = [
         `without certificates, ${sites.map(({ name }) => name).join(", ")} accept ${eastWest === undefined ? "unauthenticated, unencrypted connections" : "connections from every user on every member of the tunnel"}:`,

@@ -81,8 +81,8 @@ export const GENERAL_KEYS: KeyDescriptions = {
   "spec.mtbf.site": keyDescription("The MTBF of one site."),
   "spec.mtbf.region": keyDescription("The MTBF of one region."),
   "spec.certificates": keyDescription(
-    "With `required`, agents, the consensus store and balancers use mutual TLS and reject peers without a certificate. Not available with eventual consistency.",
-    "no TLS",
+    "With `required`, agents, the consensus store, replication and balancers use TLS and reject peers without credentials. With `none`, they communicate in clear text, and anyone on the network can control the workload.",
+    "`required` for a new workload",
   ),
   "spec.drills": keyDescription(
     "Permits drills against the plan's real servers. Lab drills need no permission.",

@@ -5,6 +5,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
   "spec.workload": keyDescription("The database or application to protect."),
   "spec.workload.engine": keyDescription(
     "The database engine. `postgresql-pair` is two PostgreSQL servers that both accept writes. `program` is any other application, which runs on a replicated volume.",
+    "`yours` for a new workload on servers or in Kubernetes; `ledger` in a lab",
   ),
   "spec.workload.version": keyDescription(
     'The engine version, in quotes: for example `"3.6.16"` for etcd, `"15"` or `"15.18"` for postgresql, `"10.11"` or `"10.11.19"` for mariadb, and `"17"` or `"18"` for postgresql-pair. Not allowed for `program`.',

@@ -2,6 +2,7 @@
 // site's files at the top level. The file names are those of a Kubernetes TLS secret, so a mounted secret can serve as
 // the directory.
 //
+//    join-token                replaces the next three files (join-token.ts)
 //    ca.crt                    the trusted CA
 //    tls.crt                   the holder's certificate and any intermediates
 //    tls.key
@@ -45,12 +46,16 @@ export async function readCertificatePems(
     if (text === null) return kind;
     pems[kind] = text;
   }
-  const userCaPath = join(dirname(paths.authority), USER_CA_FILE);
-  const userCa = await orUnreadable(readText(userCaPath), userCaPath);
-  return { ...(pems as CertificatePems), ...(userCa === null ? {} : { persons: userCa }) };
+  return { ...(pems as CertificatePems), ...(await readUserCa(dirname(paths.authority))) };
 }
 
-const orUnreadable = <T>(reading: Promise<T>, where: string): Promise<T> =>
+export async function readUserCa(directory: string): Promise<Pick<CertificatePems, "persons">> {
+  const path = join(directory, USER_CA_FILE);
+  const persons = await orUnreadable(readText(path), path);
+  return persons === null ? {} : { persons };
+}
+
+export const orUnreadable = <T>(reading: Promise<T>, where: string): Promise<T> =>
   reading.catch((cause: Error) => {
     throw new OutlastError(
       {
@@ -58,7 +63,7 @@ const orUnreadable = <T>(reading: Promise<T>, where: string): Promise<T> =>
         definite: true,
         what: `cannot read the file: ${cause.message}`,
         where,
-        next: "change the file's owner to the user that runs this command; a private key must be readable only by its owner",
+        next: "run this command as root or as the file's owner; a private key or join token must be readable only by its owner",
         cause,
       },
       2,
@@ -66,7 +71,7 @@ const orUnreadable = <T>(reading: Promise<T>, where: string): Promise<T> =>
   });
 
 /** Reads all CRLs in the directory. Throws OutlastError (exit 2) if one is damaged, so the check fails closed. */
-async function readCrls(directory: string, pems: CertificatePems): Promise<readonly Crl[]> {
+export async function readCrls(directory: string, pems: CertificatePems): Promise<readonly Crl[]> {
   const crls: Crl[] = [];
   const authorities = [pems.authority, pems.persons ?? "", pems.certificate];
   for (const name of Object.values(CRL_FILES)) {
@@ -83,9 +88,9 @@ async function readCrls(directory: string, pems: CertificatePems): Promise<reado
 const missing = (holder: CertificateHolder, path: string): Failure => ({
   code: "CERTIFICATE_MISSING",
   definite: true,
-  what: `the plan requires certificates, but there is none for ${holder.name}`,
+  what: `the workload uses TLS, but there is neither a join token nor a certificate for ${holder.name}`,
   where: path,
-  next: `run 'outlast certificates issue' and copy the files in ${holder.directory} to this machine, or specify their directory with --certificates`,
+  next: `save the output of 'outlast certificates token' from one of the sites as join-token in this directory, or copy the files in ${holder.directory} from 'outlast certificates issue' there; --certificates selects another directory`,
 });
 
 export type HolderCertificateState = { readonly paths: CertificatePaths } & (
@@ -96,7 +101,13 @@ export type HolderCertificateState = { readonly paths: CertificatePaths } & (
 /** Uses the holder's subdirectory if it has a certificate, and otherwise the directory itself. */
 async function holderPaths(directory: string, holder: CertificateHolder): Promise<CertificatePaths> {
   const holderFiles = certificatePathsIn(join(directory, holder.directory));
-  return (await readText(holderFiles.certificate)) === null ? certificatePathsIn(directory) : holderFiles;
+  const certificate = await orUnreadable(readText(holderFiles.certificate), holderFiles.certificate);
+  return certificate === null ? certificatePathsIn(directory) : holderFiles;
+}
+
+export async function hasCertificateFiles(directory: string, holder: CertificateHolder): Promise<boolean> {
+  const { certificate } = await holderPaths(directory, holder);
+  return (await orUnreadable(readText(certificate), certificate)) !== null;
 }
 
 /** Reads and validates the holder's files. */
@@ -113,6 +124,11 @@ export async function inspectHolderCertificate(
   return "code" in validated ? { paths, failure: validated } : { paths, pems, validated };
 }
 
+export async function siteCrlFile(directory: string): Promise<{ readonly crl?: string }> {
+  const crl = join(directory, CRL_FILES.sites);
+  return (await readBytes(crl)) === null ? {} : { crl };
+}
+
 /** Throws OutlastError (exit 2), so that a process without a valid certificate does not start. */
 export async function readTlsIdentity(
   directory: string,
@@ -121,8 +137,7 @@ export async function readTlsIdentity(
 ): Promise<TlsIdentity> {
   const state = await inspectHolderCertificate(directory, holder, now);
   if ("failure" in state) throw new OutlastError(state.failure, 2);
-  const crlPath = join(dirname(state.paths.authority), CRL_FILES.sites);
-  const files = (await readBytes(crlPath)) === null ? state.paths : { ...state.paths, crl: crlPath };
+  const files = { ...state.paths, ...(await siteCrlFile(dirname(state.paths.authority))) };
   return { ...state.pems, files, endsAt: state.validated.endsAt.toISOString() };
 }
 
@@ -151,7 +166,7 @@ export async function writeSharedTrustFiles(directory: string, shared: SharedTru
     const path = join(directory, name);
     if ((await readBytes(path))?.equals(content) === true) continue;
     await makeDirectory(directory, OWNER_ONLY_DIRECTORY);
-    await writeFileAtomic(path, content, OWNER_ONLY);
+    await writeFileAtomic(path, content); // They are public, and the services need not run as this user.
     changed = true;
   }
   return changed;

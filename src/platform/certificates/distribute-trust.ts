@@ -17,6 +17,8 @@ export interface CertificateDirectories {
   /** The directory with all holders' files. */
   readonly directory: string;
   readonly caDirectory: string;
+  /** The CA's certificate, if the sites issue their own certificates from the join token in `directory`. */
+  readonly tokenCa?: string;
 }
 
 /**
@@ -27,6 +29,7 @@ export async function distributeTrustFiles({
   plan,
   directory,
   caDirectory,
+  tokenCa,
 }: CertificateDirectories): Promise<boolean> {
   const userCaPath = userCaDirectory(caDirectory);
   const files = {
@@ -35,7 +38,8 @@ export async function distributeTrustFiles({
     [USER_CA_FILE]: await readBytes(join(userCaPath, "ca.crt")),
   };
   const present = Object.entries(files).filter((file): file is [string, Buffer] => file[1] !== null);
-  let changed = false;
+  let changed =
+    tokenCa !== undefined && (await writeSharedTrustFiles(directory, Object.fromEntries(present)));
   for (const holder of [...certificateHolders(plan), ...(await listUserHolders(directory))]) {
     const holderDirectory = join(directory, holder.directory);
     if ((await readText(certificatePathsIn(holderDirectory).certificate)) === null) continue;
@@ -45,7 +49,12 @@ export async function distributeTrustFiles({
 }
 
 /** Returns the site CA's certificate, which may be external, or null if no certificate has been issued yet. */
-export async function siteCaCertificate({ plan, directory }: CertificateDirectories): Promise<string | null> {
+export async function siteCaCertificate({
+  plan,
+  directory,
+  tokenCa,
+}: CertificateDirectories): Promise<string | null> {
+  if (tokenCa !== undefined) return tokenCa;
   for (const holder of certificateHolders(plan)) {
     const authority = await readText(certificatePathsIn(join(directory, holder.directory)).authority);
     if (authority !== null) return authority;

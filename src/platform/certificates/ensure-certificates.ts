@@ -4,7 +4,6 @@
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { definiteError } from "../../core/outcome.ts";
-import type { RoutingPlan } from "../../core/plan/plan.ts";
 import { parsePemCertificates } from "./pem.ts";
 import { rolesFromUnits } from "./client-authorization.ts";
 import { userCaDirectory, readCa, recordIssuedCertificate, addToCrl, writeCa } from "./ca-directory.ts";
@@ -12,16 +11,12 @@ import { inspectHolderCertificate, writeCertificatePems } from "./certificate-di
 import { type CertificateHolder, certificateHolders, ANONYMOUS_OPERATORS } from "./holders.ts";
 import type { IssuedCertificate } from "./issue.ts";
 import { listUserHolders } from "./users.ts";
-import { siteCaCertificate, distributeTrustFiles } from "./distribute-trust.ts";
+import { type CertificateDirectories, siteCaCertificate, distributeTrustFiles } from "./distribute-trust.ts";
 
 const DAY_MS = 86_400_000;
 const CA_DAYS = 3_650;
 
-export interface EnsureCertificatesOptions {
-  readonly plan: RoutingPlan;
-  /** The directory with all holders' files. */
-  readonly directory: string;
-  readonly caDirectory: string;
+export interface EnsureCertificatesOptions extends CertificateDirectories {
   /** The validity period of new certificates. */
   readonly days: number;
   /** Certificates that expire within this many days are renewed. */
@@ -84,7 +79,10 @@ export async function ensureCertificates(
     users.length > 0 &&
     (await readCa(options.caDirectory)) === null &&
     (await siteCaCertificate(options)) !== null;
-  const ensured = usesExternalCa ? [] : await ensurePlanCertificates(options, users.length > 0);
+  const ensured =
+    usesExternalCa || options.tokenCa !== undefined
+      ? []
+      : await ensurePlanCertificates(options, users.length > 0);
   if (users.length > 0) ensured.push(...(await ensureUserCertificates(options, users)));
   await distributeTrustFiles(options);
   return ensured;

@@ -22,6 +22,14 @@ export const ANONYMOUS_OPERATORS: CertificateHolder = {
   dnsNames: [],
 };
 
+/** A command that runs with a site's join token. The address makes it a machine, like the site itself. */
+export const TOKEN_HOLDER: CertificateHolder = {
+  name: "join token",
+  directory: "",
+  addresses: ["127.0.0.1"],
+  dnsNames: [],
+};
+
 /** Server certificates also cover loopback, because etcd's tools connect there. */
 const LOOPBACK = { address: "127.0.0.1", name: "localhost" };
 

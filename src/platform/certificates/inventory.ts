@@ -11,6 +11,7 @@ import {
 } from "./certificate-directory.ts";
 import { principalFromCertificate } from "./client-authorization.ts";
 import { ANONYMOUS_OPERATORS, type CertificateHolder, certificateHolders } from "./holders.ts";
+import { readJoinToken } from "./join-token.ts";
 import { listUserHolders } from "./users.ts";
 import { formatDistinguishedName } from "./validate.ts";
 
@@ -43,6 +44,9 @@ async function readCertificates(
       states.find(([, each]) => "failure" in each && each.failure.code !== "CERTIFICATE_OF_ANOTHER");
     return ownState === undefined ? states : [ownState];
   }
+  // Certificates from a join token have no files here, and need no attention.
+  if ((await readJoinToken(directory, plan.name)) !== null)
+    return states.filter(([, each]) => !("failure" in each && each.failure.code === "CERTIFICATE_MISSING"));
   // The shared certificate is optional once there are named users.
   return states.filter(
     ([holder, each]) =>

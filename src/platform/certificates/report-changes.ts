@@ -79,7 +79,7 @@ export function printIssued(
       : `copy the contents of ${directory} to ${CERTIFICATES_DIRECTORY} on that machine`;
   const others = issued.length > 1 ? ", and likewise for the others" : "";
   const enable =
-    plan.certificates === undefined ? "; then set 'certificates: required' under spec in the plan" : "";
+    plan.certificates !== "required" ? "; then set 'certificates: required' under spec in the plan" : "";
   printProgress(`next: ${step}${others}${enable}`);
 }
 

@@ -29,12 +29,17 @@ export interface Crl {
   readonly issuedAt: Date;
 }
 
+/** File paths, for processes that read the files themselves. */
+export interface TlsFiles extends Readonly<Record<"authority" | "certificate" | "key", string>> {
+  /** The CRL, in DER; absent if there was no such file. */
+  readonly crl?: string;
+}
+
 export interface TlsIdentity {
-  /** File paths, for processes that read the files themselves. */
-  readonly files: Readonly<Record<"authority" | "certificate" | "key", string>> & {
-    /** The CRL, in DER; absent if there was no such file. */
-    readonly crl?: string;
-  };
+  /** Null if the certificate exists only in memory. An agent's is always in files too. */
+  readonly files: TlsFiles | null;
+  /** The certificate comes from a join token, and so never needs to be renewed by hand. */
+  readonly isFromToken?: true;
   /** In PEM, like the fields below. */
   readonly authority: string;
   /** The users' CA, trusted for clients but never for servers. Absent if the workload has no named users. */

@@ -2,6 +2,7 @@
 // ~/.cache/outlast.
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { parseDurationMs, YEAR_MS } from "../../core/text/units.ts";
 import { defaultCacheDirectory } from "./files/cache-directory.ts";
 import { packageFile } from "./package-file.ts";
 
@@ -57,3 +58,7 @@ export const driverEnvironment = () => ({
 
 export const CERTIFICATES_VARIABLE = "OUTLAST_CERTIFICATES";
 export const CERTIFICATES_DIRECTORY = "/etc/outlast/certificates";
+
+/** The life of a certificate from a join token. OUTLAST_CERTIFICATE_LIFETIME shortens it, so that a test sees renewals. */
+export const certificateLifetimeMs = (env: NodeJS.ProcessEnv = process.env): number =>
+  parseDurationMs(env["OUTLAST_CERTIFICATE_LIFETIME"] ?? "") || YEAR_MS;

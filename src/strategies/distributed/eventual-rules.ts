@@ -47,7 +47,7 @@ export function eventualRules(plan: Plan<Distributed>, facts: EngineFacts): Rule
         "active/active replication supports only the sample ledger, not user databases: remove this key. To check two existing servers, use 'outlast check --pair'",
       ),
     );
-  if (plan.certificates !== undefined)
+  if (plan.certificates === "required")
     violations.push(
       ruleError(
         ["spec", "certificates"],

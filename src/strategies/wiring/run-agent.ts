@@ -22,6 +22,7 @@ import {
   loadTlsIdentity,
   reloadTlsIdentity,
 } from "../../platform/certificates/load-identity.ts";
+import { ownTlsIdentity } from "../../platform/certificates/tls-identity.ts";
 import type { WitnessAgent } from "../../failover/agent/witness-agent.ts";
 import { checkExistingData } from "./check-existing-data.ts";
 import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-agent.ts";
@@ -63,8 +64,9 @@ export async function runSiteAgent(
 ): Promise<void> {
   const manager = serviceManager();
   const { plan } = watchedPlan;
-  await loadTlsIdentity(plan, options, options, clock);
-  await using _tlsReloader = reloadTlsIdentity(plan, options, options, { clock, log });
+  const tlsOptions = { ...options, certificateCopy: resolve(options.data, "certificates") };
+  await loadTlsIdentity(plan, tlsOptions, options, clock);
+  await using _tlsReloader = reloadTlsIdentity(plan, tlsOptions, options, { clock, log });
   while ((await runUntilStopped(options, watchedPlan, log, signal, manager)) === "again");
 }
 
@@ -122,7 +124,7 @@ function recordFailovers(
   plan: Plan,
   { problems }: FailoverAgent,
 ): AsyncDisposable {
-  const identity = plan.certificates === undefined ? [] : ["--certificates", certificates, "--as-site", site];
+  const identity = ownTlsIdentity() === null ? [] : ["--certificates", certificates, "--as-site", site];
   const argv = outlastCommand("history", "--record", "-f", file, "--via", site, ...identity);
   return startFailoverRecorder({
     readHistory: async (signal) => (await fetchFailoverHistory(plan, site, signal))?.items ?? [],
@@ -170,7 +172,7 @@ async function startSite(
   };
   const installation = options.engine ?? (await provision());
   const frontendArgs = ["ledger", "-f", options.file, "--site", options.site];
-  if (plan.certificates !== undefined) frontendArgs.push("--certificates", options.certificates);
+  if (ownTlsIdentity() !== null) frontendArgs.push("--certificates", options.certificates);
   if (options.unsafeStaleReads === true) frontendArgs.push("--unsafe-stale-reads");
   const agentOptions = {
     site,

@@ -178,7 +178,7 @@ export async function openLab(
   });
   // The lab issues its own certificates even if the real sites have some, because its addresses differ.
   const certificates =
-    plan.certificates === undefined
+    plan.certificates !== "required"
       ? {}
       : await (await import("../../platform/certificates/lab-certificates.ts")).generateLabCertificates(
           baseConfig.topology.plan,

@@ -1,4 +1,5 @@
 // `outlast config`: sets, unsets and shows PostgreSQL settings on all sites; docs/how-to/operate.md.
+import { sharedAgentToken } from "../../../platform/certificates/join-token.ts";
 import { Command } from "commander";
 import { settingName, settingValue } from "../../../core/api/operations.ts";
 import type { SettingChanges } from "../../../core/failover/setting-changes.ts";
@@ -44,7 +45,7 @@ async function show(args: readonly string[], options: AgentCommandOptions & { re
   const names = args.map(nameFrom);
   const signal = interruptSignal();
   const plan = await loadOperatedPlan(options);
-  const token = options.tokenFile === undefined ? null : await readTokenFile(options.tokenFile);
+  const token = options.tokenFile === undefined ? sharedAgentToken() : await readTokenFile(options.tokenFile);
   const sites = await querySettings(agentsToContact(plan, options.via, undefined), names, token, signal);
   const responses = sites.filter((site) => "settings" in site);
   if (options.output === "json") printJson({ sites });

@@ -1,4 +1,4 @@
-// `outlast certificates issue | renew | revoke | list | show`: manages a workload's TLS certificates;
+// `outlast certificates token | issue | renew | revoke | list | show`: manages a workload's TLS certificates;
 // docs/how-to/security.md.
 import { join } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
@@ -9,7 +9,18 @@ import { importCertificates } from "../../../platform/certificates/import-certif
 import { definiteError, orThrow } from "../../../core/outcome.ts";
 import { USER_ROLES, type UserRole } from "../../../core/access-control.ts";
 import { addTlsPeerUrls } from "../../../engines/etcd/cluster/enable-tls.ts";
-import { loadAddressedPlan, loadAddressedRoutingPlan, loadRoutingPlan } from "../../../plan/load.ts";
+import { newJoinToken, readJoinToken } from "../../../platform/certificates/join-token.ts";
+import {
+  tokenForMachine,
+  withTokenCa,
+  writeJoinToken,
+} from "../../../platform/certificates/token-directory.ts";
+import {
+  checkRoutingPlan,
+  loadAddressedPlan,
+  loadAddressedRoutingPlan,
+  loadRoutingPlan,
+} from "../../../plan/load.ts";
 import {
   describeCertificate,
   formatCertificateList,
@@ -47,6 +58,9 @@ const DUE_DAYS = 30;
 const TERM_DAYS = 365;
 const TERM_MAX_DAYS = 3_650;
 
+const RENEWED_AUTOMATICALLY =
+  "sites and gateways take their certificates from the join token, and need no renewal by hand";
+
 const now = (): Date => new Date(clock.wall());
 
 /** Parses a list such as "operate,accept-loss", and returns it in the order of USER_ROLES. */
@@ -63,11 +77,20 @@ async function loadDirectories({
   certificates: directory,
   authority,
 }: Options): Promise<CertificateDirectories> {
-  return {
-    plan: await loadAddressedRoutingPlan(file),
-    directory,
-    caDirectory: authority ?? join(directory, "authority"),
-  };
+  const plan = await loadAddressedRoutingPlan(file);
+  const caDirectory = authority ?? join(directory, "authority");
+  return await reportFileErrors(directory, withTokenCa({ plan, directory, caDirectory }));
+}
+
+async function token(
+  options: Options & { readonly region?: string; readonly create?: boolean },
+): Promise<void> {
+  const { file, certificates: directory, region, create } = options;
+  const plan = await (region === undefined ? checkRoutingPlan(file) : loadAddressedRoutingPlan(file));
+  if (create === true && (await readJoinToken(directory, plan.name)) === null)
+    await reportFileErrors(directory, writeJoinToken(directory, newJoinToken(plan.name)));
+  const directories = { plan, directory, caDirectory: join(directory, "authority") };
+  printLine((await reportFileErrors(directory, tokenForMachine(directories, region))).trim());
 }
 
 async function issue(options: IssueOptions): Promise<void> {
@@ -81,6 +104,7 @@ async function issue(options: IssueOptions): Promise<void> {
       : issueForUser(user, roles, issueOptions);
   const issuance = from === undefined ? issueFromOwnCa() : importCertificates(plan, from, directory, now());
   printIssued(plan, directory, await reportFileErrors(directory, issuance));
+  if (directories.tokenCa !== undefined && (user ?? from) === undefined) printLine(RENEWED_AUTOMATICALLY);
 }
 
 async function revoke(name: string, options: Options): Promise<void> {
@@ -106,7 +130,7 @@ async function renew(options: IssueOptions & { readonly all?: boolean }): Promis
 /** Must run before the plan requires certificates, because the etcd members could not reach each other afterwards. */
 async function adopt({ file }: { readonly file: string }): Promise<void> {
   const plan = await loadAddressedPlan(file);
-  if (plan.certificates !== undefined)
+  if (plan.certificates === "required")
     throw definiteError(
       "PLAN_ASKS_ALREADY",
       2,
@@ -131,7 +155,7 @@ async function adopt({ file }: { readonly file: string }): Promise<void> {
 async function list({ file, certificates, output }: Options & { readonly output: string }): Promise<void> {
   const rows = await listCertificates(await loadRoutingPlan(file), certificates, now());
   if (output === "json") printJson({ items: rows });
-  else printLines(formatCertificateList(rows));
+  else printLines(rows.length === 0 ? [RENEWED_AUTOMATICALLY] : formatCertificateList(rows));
   if (rows.some(needsAttention)) process.exitCode = 1;
 }
 
@@ -158,7 +182,14 @@ export function build(): Command {
     subcommand(name, description)
       .option(...AUTHORITY_OPTION)
       .option("--days <days>", "validity period in days", numberBetween(1, TERM_MAX_DAYS), TERM_DAYS);
-  issuingCommand("issue", "Create a CA, and issue a certificate to each site and gateway that has none")
+  subcommand("token", "Print the join token that another site or a gateway needs")
+    .option("--region <region>", "print a token for this region's gateway, which cannot issue certificates")
+    .option("--create", "create the token of a new workload, if the directory has none")
+    .action(token);
+  issuingCommand(
+    "issue",
+    "Issue a user's certificate or, without a join token, those of the sites and gateways",
+  )
     .addOption(
       new Option(
         "--from <directory>",

@@ -10,7 +10,7 @@ import { isBalancerOnlyResource } from "./detect.ts";
 function unprotectedPlan(resource: KubernetesObject): RoutingPlan | null {
   if (!isBalancerOnlyResource(resource)) return null;
   const parsed = parseBalancerPlanResource(resource);
-  return "plan" in parsed && parsed.plan.certificates === undefined ? parsed.plan : null;
+  return "plan" in parsed && parsed.plan.certificates !== "required" ? parsed.plan : null;
 }
 
 const creationOrder = ({ metadata }: KubernetesObject): string =>

@@ -54,7 +54,7 @@ function secretVolumes({ plan, planText, placement }: BalancerSite) {
   return [
     volume("health", healthSecretName(placement), !hasCaFile),
     ...(planText.includes(`"${POD_DIRECTORIES.dns}/`) ? [volume("dns", placement.secrets.dns, false)] : []),
-    ...(plan.certificates === undefined
+    ...(plan.certificates !== "required"
       ? []
       : [volume("certificates", placement.secrets.certificates, false)]),
   ];

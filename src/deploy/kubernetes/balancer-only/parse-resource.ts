@@ -24,7 +24,7 @@ const lacksIpAddress = ({ address }: Site): boolean => address === null || isHos
 function isOpenToInternet(plan: RoutingPlan, { name, address }: Site): boolean {
   const ranges = siteKubernetes(plan, name).dnsService?.loadBalancerSourceRanges ?? [];
   const isRestricted = ranges.length > 0 && !ranges.some((range) => range.endsWith("/0"));
-  return plan.certificates === undefined && !isRestricted && !isPrivateAddress(address ?? "");
+  return plan.certificates !== "required" && !isRestricted && !isPrivateAddress(address ?? "");
 }
 
 function clusterRefusal(plan: RoutingPlan): ConditionState | null {

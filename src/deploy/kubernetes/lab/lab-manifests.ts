@@ -161,7 +161,7 @@ export function labClusterManifests(
       "crd.json": list(allCrds()),
       "operator.json": list([
         ...(isManaged ? [] : hostNetworkRole(OPERATOR_NAMESPACE)),
-        ...operatorOf(cluster.name, plan.certificates !== undefined, image),
+        ...operatorOf(cluster.name, plan.certificates === "required", image),
         ...(hasClaims ? csiDriverOf(image) : []),
       ]),
       // kubectl reads YAML 1.1

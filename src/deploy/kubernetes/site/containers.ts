@@ -100,10 +100,10 @@ export const POD_BALANCER = {
 } as const;
 
 export const certificateMounts = ({ certificates }: Plan): readonly object[] =>
-  certificates === undefined ? [] : [readOnlyMount("certificates")];
+  certificates !== "required" ? [] : [readOnlyMount("certificates")];
 
 export const certificateVolumes = ({ plan, placement }: PodOptions): readonly object[] =>
-  plan.certificates === undefined ? [] : [secretVolume("certificates", placement.secrets.certificates)];
+  plan.certificates !== "required" ? [] : [secretVolume("certificates", placement.secrets.certificates)];
 
 const TUNNEL_START_MAX_S = 120;
 

@@ -109,7 +109,7 @@ function certificatePermissions(resource: KubernetesObject): readonly RequiredPe
   const required = certificatePermission(metadata.name);
   // A plan without a workload has always needed the grant.
   if (isBalancerOnlyResource(resource)) return [required];
-  return [{ ...required, priorUse: { kind: "plan", isUsedBy: (plan) => plan.certificates !== undefined } }];
+  return [{ ...required, priorUse: { kind: "plan", isUsedBy: (plan) => plan.certificates === "required" } }];
 }
 
 /** Reads the resource as it was applied, so that an invalid plan has a verdict too. */

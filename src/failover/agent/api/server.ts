@@ -210,7 +210,9 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
     return {
       ...(handlers.workflows?.operations?.addTo(baseStatus) ?? baseStatus),
       ...(drill === null ? {} : { drill }),
-      ...(identity === null ? {} : { certificate: { endsAt: identity.endsAt } }),
+      ...(identity === null || identity.isFromToken === true
+        ? {}
+        : { certificate: { endsAt: identity.endsAt } }),
     };
   };
   app.addHook("onRequest", async ({ raw }, reply) => {

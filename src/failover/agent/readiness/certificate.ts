@@ -2,10 +2,10 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
-import type { TlsIdentity } from "../../../platform/certificates/tls-identity.ts";
+import type { TlsFiles, TlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 
 /** Returns null if the certificate is usable. */
-async function invalidityReason(files: TlsIdentity["files"], now: Date): Promise<string | null> {
+async function invalidityReason(files: TlsFiles, now: Date): Promise<string | null> {
   const paths = [files.authority, files.certificate, files.key];
   const texts = await Promise.all(paths.map(readText));
   const [authority, certificate, key] = texts;
@@ -21,11 +21,15 @@ async function invalidityReason(files: TlsIdentity["files"], now: Date): Promise
 
 /** `identity` is null if the plan uses no certificates. */
 export async function certificateProblems(identity: TlsIdentity | null, now: Date): Promise<SiteProblem[]> {
-  if (identity === null) return [];
-  const reason = await invalidityReason(identity.files, now).catch(
-    (cause: unknown) => `${identity.files.certificate} or its key is not readable: ${String(cause)}`,
+  if (identity?.files == null) return [];
+  const { files } = identity;
+  const reason = await invalidityReason(files, now).catch(
+    (cause: unknown) => `${files.certificate} or its key is not readable: ${String(cause)}`,
   );
   if (reason === null) return [];
-  const remedy = "run 'outlast certificates renew', and copy this site's files to it again";
+  const remedy =
+    identity.isFromToken === true
+      ? "make the directory writable for the agent, which then replaces the files within a minute"
+      : "run 'outlast certificates renew', and copy this site's files to it again";
   return [blockingProblem("CERTIFICATE_INVALID", `the site's certificate cannot be used: ${reason}`, remedy)];
 }

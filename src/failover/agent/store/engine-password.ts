@@ -1,7 +1,9 @@
-// The password with which the sites of a user database log in to each other. It is generated once and kept in the store. Each site also
-// has it in a file, because a standby needs it while the store is unavailable.
+// The password with which the sites of a user database log in to each other. The store holds a nonce, from which the
+// holders of the join token derive it; without a token, it holds the password. Each site also has the password in a file,
+// because a standby needs it while the store is unavailable.
 import { chmod, chown } from "node:fs/promises";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { invalidJoinToken, workloadSecret } from "../../../platform/certificates/join-token.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { newId, newToken } from "../../../platform/runtime/random.ts";
@@ -12,6 +14,29 @@ import type { StoreClient } from "./client.ts";
 const KEY = "engine/password";
 const POLL_MS = 300;
 const TIMEOUT_MS = 2_000;
+
+const NONCE_PREFIX = "nonce:";
+
+/** Tells the tokens of two sites apart, and reveals neither. */
+const tokenFingerprint = (): string | null => workloadSecret("fingerprint")?.slice(0, 16) ?? null;
+
+function newStoredValue(): string {
+  const fingerprint = tokenFingerprint();
+  return fingerprint === null ? newToken() : `${NONCE_PREFIX}${fingerprint}:${newToken()}`;
+}
+
+/** Throws JOIN_TOKEN_INVALID if the value was written by a site with another token. */
+function passwordOf(storedValue: string): string {
+  if (!storedValue.startsWith(NONCE_PREFIX)) return storedValue;
+  const password = workloadSecret(`engine-password ${storedValue}`);
+  if (password !== null && storedValue.startsWith(`${NONCE_PREFIX}${tokenFingerprint()}:`))
+    return password.slice(0, 32); // MariaDB's limit for a replication password.
+  throw invalidJoinToken(
+    "the sites' password is derived from a join token that this site does not have",
+    "the certificates directory",
+    "copy the file join-token from the primary's site, and restart this agent",
+  );
+}
 
 export interface EnginePasswordOptions {
   readonly file: string;
@@ -32,12 +57,12 @@ export async function fetchEnginePassword(options: EnginePasswordOptions): Promi
     const password = await withTimeout(TIMEOUT_MS, signal, async (timeoutSignal) => {
       const readOutcome = await storeClient.readKeys({ keys: [KEY] }, timeoutSignal);
       if (readOutcome.kind !== "done") return null;
-      const storedPassword = readOutcome.value.entries.find(({ key }) => key === KEY)?.value;
-      if (storedPassword !== undefined) return storedPassword;
-      const newPassword = newToken();
-      const swap = { compare: [{ key: KEY, revision: 0 }], write: [{ key: KEY, value: newPassword }] };
+      const storedValue = readOutcome.value.entries.find(({ key }) => key === KEY)?.value;
+      if (storedValue !== undefined) return passwordOf(storedValue);
+      const value = newStoredValue();
+      const swap = { compare: [{ key: KEY, revision: 0 }], write: [{ key: KEY, value }] };
       return (await storeClient.swap(author, newId(), swap, timeoutSignal)).kind === "swapped"
-        ? newPassword
+        ? passwordOf(value)
         : null;
     });
     if (password === null) await coalescedSleep(clock, POLL_MS, signal);
@@ -68,8 +93,8 @@ export async function syncEnginePassword(
   const entry =
     readOutcome.kind === "done" ? readOutcome.value.entries.find(({ key }) => key === KEY) : undefined;
   if (entry === undefined) return null;
-  if ((await readText(file)) !== formatFile(entry.value))
-    await writeFileAtomic(file, formatFile(entry.value), OWNER_ONLY);
+  const text = formatFile(passwordOf(entry.value));
+  if ((await readText(file)) !== text) await writeFileAtomic(file, text, OWNER_ONLY);
   await chmod(file, OWNER_ONLY);
   await writePasswordFile(options);
   return entry.revision;
@@ -83,7 +108,7 @@ export async function rotateEnginePassword(
   const swapOutcome = await storeClient.swap(
     author,
     newId(),
-    { compare: [], write: [{ key: KEY, value: newToken() }] },
+    { compare: [], write: [{ key: KEY, value: newStoredValue() }] },
     signal,
   );
   return swapOutcome.kind === "swapped" ? swapOutcome.revision : null;

@@ -1,5 +1,6 @@
 // Wires together this site's workflows: accepting requests, driving the running workflow, and querying other sites for
 // its steps.
+import { sharedAgentToken } from "../../../platform/certificates/join-token.ts";
 import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Objective, Plan } from "../../../core/plan/plan.ts";
@@ -100,15 +101,16 @@ export interface WorkflowServices {
   run(): Promise<void>;
 }
 
-/** Reads the token from the given file, or from the agent's own. A missing or empty file gets a new token. */
+/** Reads the token from the given file, or from the agent's own. A missing or empty file gets a new token. With a join token, all agents' own are the same. */
 export async function readAgentToken(tokenFile: string | null, dataDirectory: string): Promise<string> {
   const file = tokenFile ?? join(dataDirectory, "token");
   const storedToken = (await readText(file))?.trim();
-  if (storedToken !== undefined && storedToken !== "") {
+  const sharedToken = tokenFile === null ? sharedAgentToken() : null;
+  if (storedToken !== undefined && storedToken !== "" && storedToken === (sharedToken ?? storedToken)) {
     if (tokenFile === null) await restrictToOwner(file); // leave a given file's mode to its owner
     return storedToken;
   }
-  const newToken = newId();
+  const newToken = sharedToken ?? newId();
   await writeFileAtomic(file, `${newToken}\n`, OWNER_ONLY);
   return newToken;
 }

@@ -1,0 +1,56 @@
+// Manages a certificates directory that has a join token: stores the token, hands out tokens for other machines, and lets
+// the commands for users and revocation use the token's CA.
+import { join } from "node:path";
+import { definiteError, type OutlastError } from "../../core/outcome.ts";
+import type { RoutingPlan } from "../../core/plan/plan.ts";
+import { makeDirectory, OWNER_ONLY, writeFileAtomic } from "../runtime/files/files.ts";
+import { readCa, recordIssuedCertificate, writeCa } from "./ca-directory.ts";
+import { hasCertificateFiles, OWNER_ONLY_DIRECTORY } from "./certificate-directory.ts";
+import type { CertificateDirectories } from "./distribute-trust.ts";
+import { certificateHolders } from "./holders.ts";
+import { formatJoinToken, JOIN_TOKEN_FILE, readJoinToken } from "./join-token.ts";
+import { holderOf } from "./load-identity.ts";
+import { gatewayToken, tokenAuthority } from "./token-certificates.ts";
+
+export const missingJoinToken = (what: string, where: string, next: string): OutlastError =>
+  definiteError("JOIN_TOKEN_MISSING", 2, what, where, next);
+
+export async function writeJoinToken(directory: string, text: string): Promise<void> {
+  await makeDirectory(directory, OWNER_ONLY_DIRECTORY);
+  await writeFileAtomic(join(directory, JOIN_TOKEN_FILE), text, OWNER_ONLY);
+}
+
+/** Whether the directory has certificate files for a site or gateway, which take precedence over a token. */
+export async function hasOwnCertificates(plan: RoutingPlan, directory: string): Promise<boolean> {
+  for (const holder of certificateHolders(plan))
+    if (holder.addresses.length > 0 && (await hasCertificateFiles(directory, holder))) return true;
+  return false;
+}
+
+/** If the sites' certificates come from a token, writes its CA to the CA's directory, and adds `tokenCa`. */
+export async function withTokenCa(directories: CertificateDirectories): Promise<CertificateDirectories> {
+  const { plan, directory, caDirectory } = directories;
+  const token = await readJoinToken(directory, plan.name);
+  if (token?.kind !== "site" || (await hasOwnCertificates(plan, directory))) return directories;
+  const authority = await tokenAuthority(token);
+  if ((await readCa(caDirectory))?.key !== authority.key) await writeCa(caDirectory, authority);
+  return { ...directories, tokenCa: authority.certificate };
+}
+
+/** Returns the token for another site or, with `region`, for that gateway. Throws OutlastError (exit 2). */
+export async function tokenForMachine(
+  { plan, directory, caDirectory }: CertificateDirectories,
+  region: string | undefined,
+): Promise<string> {
+  const token = await readJoinToken(directory, plan.name);
+  if (token?.kind !== "site")
+    throw missingJoinToken(
+      token === null ? "this machine has no join token" : "this machine has only a gateway's token",
+      join(directory, JOIN_TOKEN_FILE),
+      `run this command at one of the sites of ${plan.name}; if none has a token yet, add --create`,
+    );
+  if (region === undefined) return formatJoinToken(token);
+  const { text, certificate } = await gatewayToken(token, holderOf(plan, { region }));
+  await recordIssuedCertificate(caDirectory, certificate); // So that it can be revoked by name.
+  return text;
+}
