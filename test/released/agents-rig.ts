@@ -23,6 +23,7 @@ const agents = await startRigAgents(directory, {
   frontend: true,
   listRole: [],
   readHostname: false,
+  isEarlierRelease: release !== "current",
   change: (plan) => ({
     ...plan,
     // Agents serve /v1/drill only if the plan allows drills, and the first release does not know that key.

@@ -75,6 +75,7 @@ export async function startCluster(
     frontend: false,
     listRole: [],
     readHostname: false,
+    isEarlierRelease: build != null,
     serviced: true,
     example,
     change: (plan) => withTolerance(change(plan)),

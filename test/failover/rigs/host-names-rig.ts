@@ -103,6 +103,7 @@ await runRigDrill(
       if (strategy.kind !== "transaction-replication") throw new RangeError(strategy.kind);
       const named = {
         ...rest,
+        certificates: "none" as const,
         strategy: { ...strategy, trigger: "human" as const, toleranceMs: 3_000 },
         sites: sites.map((site) => ({ ...site, address: `${site.name}.test` })),
       };

@@ -84,7 +84,7 @@ describe("agents", () => {
     const example = await loadPlan("examples/etcd.yaml");
     const sites = example.sites.map((site) => ({ ...site, address: address(site.name as SiteName) }));
     plan = join(root, "plan.yaml");
-    await writeFile(plan, formatPlan({ ...example, sites }));
+    await writeFile(plan, formatPlan({ ...example, sites, certificates: "none" }));
     const engine = etcdEngine({
       ...etcdProvisioningOptions(),
       progress: (line) => process.stderr.write(`${line}\n`),

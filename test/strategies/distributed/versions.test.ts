@@ -75,7 +75,7 @@ describe("incompatible etcd versions", () => {
     const example = await loadPlan("examples/etcd.yaml");
     const sites = example.sites.map((site) => ({ ...site, address: address(site.name as SiteName) }));
     plan = join(root, "plan.yaml");
-    await writeFile(plan, formatPlan({ ...example, sites }));
+    await writeFile(plan, formatPlan({ ...example, sites, certificates: "none" }));
     const engine = etcdEngine({ ...etcdProvisioningOptions(), progress: () => {} });
     installed = expectDone(await engine.provision(null, AbortSignal.timeout(280_000)));
   });

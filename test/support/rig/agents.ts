@@ -85,6 +85,8 @@ export interface RigAgentsOptions {
   readonly change?: (plan: Plan) => Plan;
   /** Whether the plan has a host name for standbys. The default is true; the first release does not support it. */
   readonly readHostname?: boolean;
+  /** Whether an earlier release creates the workload. Its plan cannot say `certificates: none`, as the others do. */
+  readonly isEarlierRelease?: boolean;
   /** Restarts an agent that exits, as a service manager would, except while FOLDER/SITE.hold exists. */
   readonly serviced?: boolean;
   /** Builds an agent's command line from its arguments. */
@@ -115,7 +117,8 @@ export async function startRigAgents(directory: string, options: RigAgentsOption
     ...(RIG_FAMILY === 6 ? { virtualAddress: DEFAULT_VIRTUAL_ADDRESSES[6] } : {}),
     ...(readHostname ? { readHostname: READ_HOSTNAME } : {}),
   };
-  await writeFile(plan, formatPlan({ ...example, sites, balancer }));
+  const clearText = options.isEarlierRelease === true ? {} : ({ certificates: "none" } as const);
+  await writeFile(plan, formatPlan({ ...clearText, ...example, sites, balancer }));
 
   const agentScript = (site: RigSiteName) => {
     const data = join(directory, site);
