@@ -3,14 +3,12 @@
 //
 //   npm run -s bench -- drill-verdicts [--example postgresql-synchronous] [--runs 20] [--busy-loop]
 import { parseArgs } from "node:util";
-import { orThrow } from "../src/core/outcome.ts";
-import { provideSystemTools, toolDirectories } from "../src/platform/provisioning/system-tools.ts";
-import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
 import { startProcess } from "../src/platform/runtime/process.ts";
 import { progress } from "../test/support/provisioning.ts";
 import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
 import { reasonsOf, unsuccessfulRuns } from "./drills/unsuccessful-runs.ts";
 import { medianOfAll, noneBar, report, reported, timeBar } from "./report.ts";
+import { putRedisOnPath } from "../test/support/redis-on-path.ts";
 
 const BUSY_INCONCLUSIVE_SHARE_MAX = 0.1;
 const { values } = parseArgs({
@@ -22,14 +20,7 @@ const { values } = parseArgs({
 });
 const isBusy = values["busy-loop"];
 
-if (values.example === "any-program") {
-  const redis = await provideSystemTools(
-    ["redis-server", "redis-cli"],
-    defaultCacheDirectory(),
-    AbortSignal.timeout(120_000),
-  );
-  process.env["PATH"] = [...toolDirectories(orThrow(redis)), process.env["PATH"] ?? ""].join(":");
-}
+if (values.example === "any-program") await putRedisOnPath(AbortSignal.timeout(120_000));
 
 /** It has its own session, as other work on the machine would, and ends when its input closes. */
 const busyLoop = isBusy

@@ -7,11 +7,9 @@ import { globSync } from "node:fs";
 import { basename } from "node:path";
 import { parseArgs } from "node:util";
 import { DEFAULT_CLIENT_TIMEOUT_MS } from "../src/core/drill-clients.ts";
-import { orThrow, OutlastError } from "../src/core/outcome.ts";
+import { OutlastError } from "../src/core/outcome.ts";
 import { type DrillResult, RECOVERY_PHASES } from "../src/core/results/drill-result.ts";
 import { loadPlan } from "../src/plan/load.ts";
-import { provideSystemTools, toolDirectories } from "../src/platform/provisioning/system-tools.ts";
-import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
 import { readText } from "../src/platform/runtime/files/files.ts";
 import { printProgress } from "../src/platform/runtime/print.ts";
 import { interruptSignal } from "../src/platform/runtime/process.ts";
@@ -29,6 +27,7 @@ import {
   RESULTS_FILE,
 } from "./predictions/accuracy.ts";
 import { type Bar, commit, medianOfAll, report } from "./report.ts";
+import { putRedisOnPath } from "../test/support/redis-on-path.ts";
 
 /** An outage is over after 2 s of service, which must fit before the heal even if the prediction is too low. */
 const SERVED_BEFORE_HEAL_S = 3;
@@ -48,9 +47,7 @@ if (!Number.isInteger(runs) || runs < 1 || chosen.some((name) => !examples.inclu
   process.exit(2);
 }
 const signal = interruptSignal();
-// examples/any-program.yaml runs Redis from PATH.
-const redis = await provideSystemTools(["redis-server", "redis-cli"], defaultCacheDirectory(), signal);
-process.env["PATH"] = [...toolDirectories(orThrow(redis)), process.env["PATH"] ?? ""].join(":");
+await putRedisOnPath(signal);
 const rounded = (ms: number | null) => (ms === null ? null : Math.round(ms));
 
 /** An example that cannot run on this machine does not stop the others. */

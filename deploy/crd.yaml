@@ -276,6 +276,10 @@ spec:
                           minItems: 1
                           items:
                             type: string
+                        user:
+                          type: string
+                          description: The account that runs `command` and a probe command, and owns `{data}`. It must exist at every data site. A new workload with `command` needs this key, which may be `root`. An existing one without it runs as root, and `outlast status` warns.
+                          pattern: ^[A-Za-z_][\w.-]*$
                         claims:
                           type: array
                           description: "On Kubernetes, in place of `command` and `probe`: the names of the application's PersistentVolumeClaims in the plan's namespace. They share the plan's volume, and are replicated as of the same instant."

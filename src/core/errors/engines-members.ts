@@ -235,6 +235,12 @@ export const ENGINES_MEMBERS_ERRORS = {
     meaning: "The command in spec.workload.program.command was not found on this machine.",
     remedy: "Install it at every site that holds data, or specify its absolute path in the plan.",
   },
+  PROGRAM_USER_MISSING: {
+    exitCodes: [2, 3],
+    meaning:
+      "The plan names no user for the application, or one that this machine lacks. An existing workload without one runs as root, and `outlast status` warns of this.",
+    remedy: "Set spec.workload.program.user to an account that exists at every data site, or to root.",
+  },
   REPLICATION_CONNECTION_FAILS: {
     exitCodes: [],
     meaning:

@@ -18,6 +18,8 @@ export interface ProgramClients {
 export interface ProgramSpec {
   /** Empty with `claims`. */
   readonly command: readonly string[];
+  /** The account that runs `command` and a probe command. If absent, they run as root. */
+  readonly user?: string;
   /** The PersistentVolumeClaims of an application that Kubernetes runs. */
   readonly claims?: readonly string[];
   /** The client port at every site. */

@@ -5,6 +5,7 @@ import { httpPortProbe } from "../../platform/protocols/http/port-probe.ts";
 import { type PortProbe, probeConnection } from "../../platform/protocols/tcp/port-probe.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import type { CreateClientProbe } from "../contracts/client-probe.ts";
+import { withProbeAsUser } from "./program-user.ts";
 
 /** A command that takes longer may be waiting for a connection. */
 const COMMAND_HEAD_START_MS = 1_000;
@@ -35,5 +36,5 @@ export const programClientProbe: CreateClientProbe = ({ agent, program }) => {
   if (probe.kind === "http") return httpPortProbe(probe.path, false);
   if (probe.kind === "tcp") return probeConnection;
   const takesAddress = probe.command.some((argument) => argument.includes("{address}"));
-  return agent !== null && takesAddress ? commandProbe(program) : probeBareConnection;
+  return agent !== null && takesAddress ? commandProbe(withProbeAsUser(program)) : probeBareConnection;
 };

@@ -16,7 +16,8 @@ import type {
 } from "../contracts/engine.ts";
 import { standaloneReplication } from "../shared/standalone-member.ts";
 import { programClient } from "./client.ts";
-import { findExecutable, isExecutableFile } from "../../platform/runtime/process.ts";
+import { startAsUser, unprivilegedUserOf, withProbeAsUser } from "./program-user.ts";
+import { findExecutable, isExecutableFile, runCommand } from "../../platform/runtime/process.ts";
 import { definiteFailure } from "../shared/failures.ts";
 
 /** Reserved at every site, in addition to the plan's client port. No traffic is routed to them. */
@@ -39,7 +40,7 @@ export function programEngine({ program, clock = systemClock }: ProgramEngineOpt
     (spec: ProgramSpec, { name, address, listenAddress = address }: MemberLocation) =>
     async (signal: AbortSignal): Promise<Reading<MemberObservation>> => {
       const sinceMs = clock.nowMs();
-      const failureReason = await probeApplication(spec, listenAddress, signal);
+      const failureReason = await probeApplication(withProbeAsUser(spec), listenAddress, signal);
       return failureReason === null
         ? { kind: "known", value: servingObservation(name), atMs: clock.nowMs() }
         : { kind: "unknown", reason: failureReason, sinceMs };
@@ -81,32 +82,42 @@ export const servingObservation = (name: string): MemberObservation => ({
 const CHDIR_AND_EXEC = 'cd -- "$1" && shift && exec "$@"';
 
 /** The working directory is on the volume, so that files written outside {data} are replicated too. */
-export const programLaunch = (
-  { command, port, stop }: ProgramSpec,
+export function programLaunch(
+  program: ProgramSpec,
   {
-    memberDirectory,
+    memberDirectory: directory,
     address,
     listenAddress = address,
   }: Pick<MemberSpec, "memberDirectory" | "address" | "listenAddress">,
-): LaunchSpec => ({
-  argv: [
-    "sh",
-    "-c",
-    CHDIR_AND_EXEC,
-    "sh",
-    memberDirectory,
-    ...fillPlaceholders(command, { data: memberDirectory, address: listenAddress, port }),
-  ],
-  env: {},
-  inheritsEnvironment: true,
-  stopGraceMs: 2_000,
-  ...(stop === "SIGINT" ? { stopSignal: stop } : {}),
-});
+): LaunchSpec {
+  const { port, stop } = program;
+  const user = unprivilegedUserOf(program);
+  const command = fillPlaceholders(program.command, { data: directory, address: listenAddress, port });
+  return {
+    argv:
+      user === null
+        ? ["sh", "-c", CHDIR_AND_EXEC, "sh", directory, ...command]
+        : startAsUser(user, { directory, port }, command),
+    env: {},
+    inheritsEnvironment: true,
+    stopGraceMs: 2_000,
+    ...(stop === "SIGINT" ? { stopSignal: stop } : {}),
+  };
+}
 
 /** Locates the user's program. It is never downloaded. */
-export async function provisionProgram({
-  command,
-}: Pick<ProgramSpec, "command">): Promise<Outcome<EngineInstallation>> {
+export async function provisionProgram(
+  program: Pick<ProgramSpec, "command" | "user">,
+): Promise<Outcome<EngineInstallation>> {
+  const { command } = program;
+  const user = unprivilegedUserOf(program);
+  if (user !== null && (await runCommand(["getent", "passwd", user])).code !== 0)
+    return definiteFailure(
+      "PROGRAM_USER_MISSING",
+      `the user "${user}" does not exist on this machine`,
+      "spec.workload.program.user",
+      `create it at every data site, for example with 'useradd --system ${user}'`,
+    );
   const [name = ""] = command;
   const path = name.includes("/")
     ? (await isExecutableFile(name))

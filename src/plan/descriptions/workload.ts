@@ -40,6 +40,9 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
   "spec.workload.program.command": keyDescription(
     "The command that starts the application, as a list of arguments; no shell is involved. `{data}` is replaced by its data directory on the volume, `{address}` by the address to listen on, and `{port}` by `port`. An IPv6 address is put in brackets in a URL and before a colon. Required without `claims`.",
   ),
+  "spec.workload.program.user": keyDescription(
+    "The account that runs `command` and a probe command, and owns `{data}`. It must exist at every data site. A new workload with `command` needs this key, which may be `root`. An existing one without it runs as root, and `outlast status` warns.",
+  ),
   "spec.workload.program.claims": keyDescription(
     "On Kubernetes, in place of `command` and `probe`: the names of the application's PersistentVolumeClaims in the plan's namespace. They share the plan's volume, and are replicated as of the same instant.",
   ),

@@ -15,6 +15,11 @@ function claimRules(spec: PlanDocument["spec"], program: ProgramDocument): RuleV
   const excluded = [
     [program.command, [...PROGRAM, "command"], "Kubernetes starts an application with claims"],
     [
+      program.user,
+      [...PROGRAM, "user"],
+      "the pod's securityContext sets the user of an application with claims",
+    ],
+    [
       program.probe,
       [...PROGRAM, "probe"],
       "an application with claims is checked by its pod's readiness probe",

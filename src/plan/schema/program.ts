@@ -14,6 +14,8 @@ const CLAIM = expected('the name of a claim such as "data-redis-0"');
 const CLAIM_NAME = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
 const CLAIMS_MAX = 32;
 const CLAIMS = expected(`a list of 1 to ${CLAIMS_MAX} claims`);
+const USER = expected('the name of an account such as "redis"');
+const USER_NAME = /^[A-Za-z_][\w.-]*$/;
 const PATH = /^\/[!-~]*$/;
 
 const probe = z.strictObject({
@@ -32,6 +34,7 @@ const probe = z.strictObject({
 
 export const programSchema = z.strictObject({
   command: command('[redis-server, --dir, "{data}"]').optional(),
+  user: z.string(USER).regex(USER_NAME, USER).optional(),
   claims: z
     .array(z.string(CLAIM).max(253, CLAIM).regex(CLAIM_NAME, CLAIM), CLAIMS)
     .min(1, CLAIMS)
@@ -60,12 +63,14 @@ function toProbe({ command: argv, http }: z.output<typeof probe>): ProgramSpec["
 
 export const toProgram = ({
   command: argv = [],
+  user,
   claims,
   probe: written = probe.parse({}),
   clients,
   ...program
 }: ProgramDocument): ProgramSpec => ({
   command: argv,
+  ...(user === undefined ? {} : { user }),
   ...(claims === undefined ? {} : { claims }),
   ...program,
   probe: toProbe(written),

@@ -2,6 +2,7 @@
 import { impairmentProblem } from "../../core/failover/site-problem.ts";
 import type { OutlastError } from "../../core/outcome.ts";
 import type { Plan, VolumeReplication } from "../../core/plan/plan.ts";
+import { programUserProblems } from "../../engines/program/program-user.ts";
 import type { SiteAgentOptions } from "../contract.ts";
 import { startFailoverSite } from "../shared/start-failover-agent.ts";
 import type { FailoverPolicy } from "../../failover/agent/loop/policy.ts";
@@ -37,10 +38,13 @@ export async function startVolumeAgent(
       name: claimsCheck?.name ?? "the volume",
       async run(checkSignal, siteProblems) {
         const obstacle = (await storageObstacle())?.failure;
-        const ofClaims = claimsCheck === undefined ? [] : await claimsCheck.run(checkSignal, siteProblems);
+        const ofWorkload =
+          claimsCheck === undefined
+            ? programUserProblems(plan)
+            : await claimsCheck.run(checkSignal, siteProblems);
         return obstacle === undefined
-          ? ofClaims
-          : [impairmentProblem(obstacle.code, obstacle.what, obstacle.next), ...(ofClaims ?? [])];
+          ? ofWorkload
+          : [impairmentProblem(obstacle.code, obstacle.what, obstacle.next), ...(ofWorkload ?? [])];
       },
     },
     // A volume may be shipped at intervals, and the handover itself ships its last changes.

@@ -1,7 +1,7 @@
 // Runs the commands of the volume guide on one machine, with a directory for each site. Only host names, paths and sizes are substituted.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readFile, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
@@ -11,7 +11,7 @@ import { provideSystemTools } from "../../../src/platform/provisioning/system-to
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { until } from "../../support/until.ts";
-import { openShell, type Page, readPage, type Shell, substituted } from "../page-runner.ts";
+import { openShell, type Page, readPage, type Shell } from "../page-runner.ts";
 import { freePort } from "../../storage/volumes/free-port.ts";
 
 const skip = (await loopDeviceProblem())?.message ?? false;
@@ -21,22 +21,6 @@ const REPAIR_HEADING = "Repair the file system";
 async function nbdfusePath(): Promise<string> {
   const tools = await provideSystemTools(["nbdfuse"], defaultCacheDirectory(), AbortSignal.timeout(120_000));
   return orThrow(tools).paths["nbdfuse"] ?? "nbdfuse";
-}
-
-/** `root` stands for the agent's directory, and `touch` for the application. */
-async function dropPrivileges(page: Page, root: string): Promise<void> {
-  const data = join(root, "member/disk/engine");
-  await mkdir(join(root, "member"), { mode: 0o700 });
-  await mkdir(data, { recursive: true });
-  const standIns = {
-    "redis-server": "touch",
-    "chgrp redis": "chgrp nogroup",
-    "--regid redis": "--regid nogroup",
-    redis: "nobody",
-  };
-  const script = substituted(page.next("Protect any application").join("\n"), standIns);
-  await runCommandOk(["sh", "-ec", script, "sh", join(data, "saved")], { cwd: data });
-  assert.notEqual((await stat(join(data, "saved"))).uid, 0);
 }
 
 async function failOverSynchronousVolume(page: Page, root: string): Promise<void> {
@@ -126,7 +110,6 @@ test("every block of the volume guide works, or names the test that covers it", 
     "test/strategies/volume-replication/slow/any-application.test.ts",
     'runLoseSiteDrill("any-program"',
   );
-  await dropPrivileges(page, root);
   await failOverSynchronousVolume(page, root);
   page.coveredBy(REPAIR_HEADING, "test/storage/volumes/host.test.ts", "until the documented repair");
   await shipSnapshots(page, root);

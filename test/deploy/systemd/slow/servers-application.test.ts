@@ -1,4 +1,4 @@
-// Runs Debian's Redis on an asynchronous volume under systemd, with the plan and the start script of the volume guide, and changes its plan.
+// Runs Debian's Redis on an asynchronous volume under systemd, with the plan of the volume guide, and changes its plan.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -15,7 +15,6 @@ const ADDRESSES: Readonly<Record<string, string>> = {
   frankfurt: "198.51.100.10",
   london: "203.0.113.10",
 };
-const SCRIPT = "/usr/local/bin/start-redis";
 
 const guideBlock = (text: string): string =>
   blocksIn(readFileSync("docs/how-to/volumes.md", "utf8")).find(({ body }) => body.includes(text))?.body ??
@@ -24,7 +23,7 @@ const guideBlock = (text: string): string =>
 function planText(interval: string, ...moreArguments: string[]): string {
   const plan = parse(readFileSync("examples/any-program.yaml", "utf8"));
   const { workload } = parse(guideBlock("engine: program"));
-  workload.program.command = [SCRIPT, ...workload.program.command.slice(1), ...moreArguments];
+  workload.program.command.push(...moreArguments);
   Object.assign(plan.spec, {
     sites: plan.spec.sites.map((site: { name: string }) => ({ ...site, address: ADDRESSES[site.name] })),
     workload,
@@ -62,8 +61,6 @@ async function servers({ network }: ServerLab): Promise<void> {
     page.type("paris", `outlast ${what} -f plan.yaml --token-file /srv/paris/token --reason "a new plan"`);
 
   await page.each("apt-get install --yes ./outlast_*.deb && systemctl disable --now redis-server");
-  await page.each(writeCommand(SCRIPT, guideBlock("setpriv --reuid")));
-  await page.each(`chmod +x ${SCRIPT}`);
   await install(planText("2s"));
   await status();
   assert.equal((await page.type("paris", "ps -o user= -C redis-server")).trim(), "redis");

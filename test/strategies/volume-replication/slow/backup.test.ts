@@ -7,6 +7,7 @@ import { orThrow } from "../../../../src/core/outcome.ts";
 import { toolDirectories, provideSystemTools } from "../../../../src/platform/provisioning/system-tools.ts";
 import { volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
 import { runRig } from "../../../support/rig/run-rig.ts";
+import { putRedisOnPath } from "../../../support/redis-on-path.ts";
 
 interface RigReport {
   readonly before: string;
@@ -19,10 +20,11 @@ const skip = (await volumeMountObstacle())?.message ?? false;
 
 test("backups of an application's files on a volume", { skip }, async () => {
   const signal = AbortSignal.timeout(120_000);
-  const programs = ["nbdfuse", "redis-server", "redis-cli", "restic"] as const;
+  const programs = ["nbdfuse", "restic"] as const;
   const tools = orThrow(await provideSystemTools(programs, defaultCacheDirectory(), signal));
   process.env["OUTLAST_RESTIC_RELEASES"] = "off"; // the distribution's restic is sufficient
   process.env["PATH"] = [...toolDirectories(tools), process.env["PATH"] ?? ""].join(":");
+  await putRedisOnPath(signal);
   const [report] = await runRig<RigReport>(
     "test/storage/volumes/backup-rig.ts",
     [],
