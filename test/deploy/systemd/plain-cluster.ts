@@ -25,6 +25,9 @@ export function readAdoptionGuide(postgresqlVersion: string): AdoptionGuide {
 
 export const isPackageInstallation = ({ command }: ManualCommand): boolean => command.startsWith("apt-get ");
 
+/** The page keeps the replication password out of its command lines. */
+export const WRITE_COPIER_PASSWORD = `runuser -u postgres -- sh -c "umask 077; echo '*:*:*:copier:SECRET' >~postgres/.pgpass"`;
+
 /** The cluster has the locale en_US.UTF-8, and the replication role `copier` with the password SECRET. */
 export async function startPlainCluster(
   page: ManualPageSession,
@@ -49,6 +52,7 @@ export async function startPlainCluster(
   await page.each(
     `pg_dropcluster ${version} main && echo 'en_US.UTF-8 UTF-8' >/etc/locale.gen && locale-gen`,
   );
+  await page.each(WRITE_COPIER_PASSWORD);
   await Promise.all([
     page.type("paris", `${create} && ${start} && ${createRole} && ${CREATE_SHOP}`),
     page.type("frankfurt", `${create} && rm -rf ${data}`),

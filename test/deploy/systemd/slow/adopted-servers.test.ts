@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 import { manualPlans, manualCommands, siteAddresses } from "../manual-page.ts";
 import { type ManualPageSession, startManualPageSession } from "../run-manual-page.ts";
+import { WRITE_COPIER_PASSWORD } from "../plain-cluster.ts";
 
 const text = readFileSync("docs/how-to/adopt.md", "utf8");
 const typed = manualCommands(text);
@@ -23,6 +24,7 @@ async function begin({ network }: ServerLab): Promise<ManualPageSession> {
   const page = await startManualPageSession(network, addresses);
   const own = `rm -rf /etc/postgresql/* /var/lib/postgresql/*; cat >shop.yaml <<'END'\n${plan}END`;
   await Promise.all(Object.keys(addresses).map((name) => page.type(name, own)));
+  await page.each(WRITE_COPIER_PASSWORD);
   return page;
 }
 
