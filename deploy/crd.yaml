@@ -2273,9 +2273,12 @@ spec:
                 allowDataLoss:
                   type: boolean
                   description: Proceed even if the data loss may exceed the RPO objective. Requires reason.
+                deposePrimary:
+                  type: boolean
+                  description: Proceed even if the primary is serving. Requires reason.
                 reason:
                   type: string
-                  description: The reason to record in the history. It also permits a failover from a primary that is still serving.
+                  description: The reason to record in the history.
                   minLength: 1
                   maxLength: 256
                 dryRun:
@@ -2288,6 +2291,8 @@ spec:
                   message: "a request cannot be changed: create another"
                 - rule: has(self.reason) || !(has(self.lost) || (has(self.allowDataLoss) && self.allowDataLoss))
                   message: lost and allowDataLoss require a reason, which is recorded in the history
+                - rule: has(self.reason) || !has(self.deposePrimary) || !self.deposePrimary
+                  message: deposePrimary requires a reason, which is recorded in the history
             status:
               type: object
               properties:

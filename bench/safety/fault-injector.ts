@@ -259,7 +259,7 @@ export function handsOf(options: HandsOptions): Hands {
       return { on: site, heal: null, said: moved ? "it leads there" : `it does not: ${refusals.at(-1)}` };
     },
     switchover: operator("switchover"),
-    failover: operator("failover", "--reason", "a drill"),
+    failover: operator("failover", "--depose-primary", "--reason", "a drill"),
   };
   return {
     apply: async (fault) => APPLY[fault.kind](await siteOf(fault.target), fault),

@@ -77,7 +77,10 @@ test("a failover fails if the healthy primary that it was to replace serves agai
   ended = { ...DONE, kind: "failover" };
   assert.equal((await outlast("failover")).code, 0);
   ended = { ...DONE, kind: "failover", from: "paris" };
-  assert.match((await outlast("failover", "--reason", "suspect disk")).stderr, /ANOTHER_SERVES/);
+  assert.match(
+    (await outlast("failover", "--depose-primary", "--reason", "suspect disk")).stderr,
+    /ANOTHER_SERVES/,
+  );
 });
 
 test("with --via, the new primary's client port is checked too, or a warning says that it was not", async () => {

@@ -5,6 +5,7 @@ import { definiteError } from "../../core/outcome.ts";
 export interface FailoverAcknowledgements {
   readonly reason?: string;
   readonly allowDataLoss?: boolean;
+  readonly deposePrimary?: boolean;
   /** Site names, separated by commas. */
   readonly lost?: string;
   readonly workload?: string;
@@ -14,6 +15,7 @@ export interface FailoverAcknowledgements {
 export const withAcknowledgementOptions = (command: Command): Command =>
   command
     .option("--allow-data-loss", "proceed even if data loss may exceed the RPO objective; requires --reason")
+    .option("--depose-primary", "proceed even if the primary is serving; requires --reason")
     .option(
       "--lost <sites>",
       "confirm that these sites, separated by commas, are shut down: one of two, or a majority; requires --reason",
@@ -28,9 +30,18 @@ export const lostSitesOf = ({ lost }: FailoverAcknowledgements): string[] | unde
   lost?.split(",").map((name) => name.trim());
 
 /** Throws REASON_MISSING (exit 2). */
-export function requireFailoverReason({ reason, allowDataLoss, lost }: FailoverAcknowledgements): void {
-  const option = allowDataLoss === true ? "--allow-data-loss" : lost === undefined ? null : "--lost";
-  if (option === null || reason !== undefined) return;
+export function requireFailoverReason({
+  reason,
+  allowDataLoss,
+  deposePrimary,
+  lost,
+}: FailoverAcknowledgements): void {
+  const [option] = [
+    ...(allowDataLoss === true ? ["--allow-data-loss"] : []),
+    ...(deposePrimary === true ? ["--depose-primary"] : []),
+    ...(lost === undefined ? [] : ["--lost"]),
+  ];
+  if (option === undefined || reason !== undefined) return;
   throw definiteError(
     "REASON_MISSING",
     2,

@@ -43,6 +43,8 @@ export const workflowRequestSchema = z.object({
   by: z.string().min(1),
   reason: z.string().min(1).optional(),
   allowDataLoss: z.boolean().optional(),
+  /** With a reason, permits a failover from a primary that is serving. Release 0.1.0 requires only the reason. */
+  deposePrimary: z.boolean().optional(),
   /** Refuses the request if a primary of a later epoch has served. Earlier releases ignore it. */
   lastEpoch: z.int().optional(),
 });

@@ -9,5 +9,7 @@ export const failoverEstimateSchema = z.object({
   needsReason: z.boolean(),
   /** The failover is certain to be refused without `--allow-data-loss`. */
   needsLossAccepted: z.boolean(),
+  /** The primary is serving, so the failover is refused without `--depose-primary`. Absent otherwise. */
+  needsDeposePrimary: z.boolean().optional(),
 });
 export type FailoverEstimate = z.infer<typeof failoverEstimateSchema>;

@@ -65,7 +65,8 @@ export const OPERATION_ERRORS = {
   },
   REASON_MISSING: {
     exitCodes: [2],
-    meaning: "'outlast failover' requires --reason together with --allow-data-loss or --lost.",
+    meaning:
+      "'outlast failover' requires --reason together with --allow-data-loss, --depose-primary or --lost.",
     remedy: "Add --reason with an explanation, which is recorded in the history.",
   },
   SETTINGS_NOT_READ: {

@@ -90,6 +90,7 @@ export function previewFailover(
       expectedLoss: `${primary} is still serving, and a switchover would lose nothing; a failover would lose ${loss} of acknowledged writes (${rpo.basis})`,
       needsReason: true,
       needsLossAccepted: false,
+      needsDeposePrimary: true,
     };
   }
   const estimates = recoveriesOf(responses).flatMap(({ loss }) => loss ?? []);

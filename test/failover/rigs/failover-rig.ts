@@ -40,7 +40,11 @@ const FAULTS: Readonly<
   /** A manual failover from a healthy primary, coordinated by another site. */
   failover: async (agents, site) => {
     const to = after(site, 2);
-    await ask(agents, to, "failover", "--to", to, "--reason", "a drill");
+    const request = ["--to", to, "--reason", "a drill"];
+    const { code, stderr } = await agents.runCli(to, "failover", ...request, "--allow-data-loss");
+    if (code !== 4 || !stderr.includes("--depose-primary"))
+      throw new Error(`a failover from a serving primary was not refused: exit code ${code}, ${stderr}`);
+    await ask(agents, to, "failover", ...request, "--depose-primary");
     return async () => undefined;
   },
   /**

@@ -63,7 +63,7 @@ export async function killAtStep(
   });
   const by = "rig";
   const requests: Readonly<Record<WorkflowKind, WorkflowRequestBody>> = {
-    failover: { kind: "failover", to: standby, by, reason: "a drill" },
+    failover: { kind: "failover", to: standby, by, reason: "a drill", deposePrimary: true },
     switchover: { kind: "switchover", to: standby, by },
     failback: { kind: "failback", to: standby, by },
     fence: { kind: "fence", site: standby, by },

@@ -82,12 +82,13 @@ async function prepareDeclaration(plan: Plan, lost: readonly string[], options: 
 }
 
 function requestFailover(options: Options, guard: EpochGuard): Promise<void> {
-  const { to, allowDataLoss } = options;
+  const { to, allowDataLoss, deposePrimary } = options;
   const request = {
     kind: "failover" as const,
     ...guard,
     ...(to === undefined ? {} : { to }),
     ...(allowDataLoss === true ? { allowDataLoss } : {}),
+    ...(deposePrimary === true ? { deposePrimary } : {}),
   };
   return runWorkflowRequest(options, request, to);
 }
@@ -188,7 +189,11 @@ async function printEstimate(options: Options): Promise<void> {
     throw agentClientError("WORKFLOW_REFUSED", preview.refused, "--dry-run", "see 'outlast status'", 4);
   const estimate: FailoverEstimate = { state: failoverStateOf(responses), ...preview };
   if (options.output === "json") return printJson(estimate);
-  const needed = estimate.needsLossAccepted ? "--allow-data-loss and --reason" : "--reason";
+  const needed = [
+    ...(estimate.needsLossAccepted ? ["--allow-data-loss"] : []),
+    ...(estimate.needsDeposePrimary === true ? ["--depose-primary"] : []),
+    "--reason",
+  ].join(" and ");
   printLines([
     `expected data loss: ${estimate.expectedLoss}`,
     ...(estimate.needsReason ? [`the failover requires ${needed}`] : []),
@@ -221,10 +226,10 @@ async function failover(options: Options): Promise<void> {
 }
 
 export function build(): Command {
-  const command = workflowCommand(
-    "failover",
-    "Promote a standby after the primary has failed; with --reason, even if the primary is still serving",
-  ).option("--to <site>", "site whose agent coordinates the failover; the most advanced standby is promoted");
+  const command = workflowCommand("failover", "Promote a standby after the primary has failed").option(
+    "--to <site>",
+    "site whose agent coordinates the failover; the most advanced standby is promoted",
+  );
   const output = outputOption();
   output.description = "output format of --dry-run";
   return withAcknowledgementOptions(command)

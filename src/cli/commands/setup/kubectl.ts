@@ -56,7 +56,7 @@ async function failover(
 ): Promise<void> {
   const signal = interruptSignal();
   const plan = planNameFrom(argument);
-  const { to, reason, allowDataLoss, dryRun, workload } = options;
+  const { to, reason, allowDataLoss, deposePrimary, dryRun, workload } = options;
   const lost = lostSitesOf(options);
   requireFailoverReason(options);
   const kubectl = kubectlWith(options, signal);
@@ -65,7 +65,7 @@ async function failover(
   if (isForced && allowDataLoss === true && dryRun !== true)
     requireWorkloadName(plan, workload, "kubectl failover");
   const submission = {
-    spec: { plan, to, lost, reason, allowDataLoss, dryRun },
+    spec: { plan, to, lost, reason, allowDataLoss, deposePrimary, dryRun },
     localUserName: () => userInfo().username,
     async agree() {
       if (isForced && workload === undefined) await confirmWorkloadName(plan, signal);
@@ -150,7 +150,7 @@ export function build(): Command {
   withAcknowledgementOptions(
     add("failover", "Promote a standby after the primary has failed; run it in a surviving cluster")
       .option("--to <site>", "refuse unless this is the cluster's site")
-      .option("--reason <text>", "reason to record in the history; also permits leaving a serving primary"),
+      .option("--reason <text>", "reason to record in the history"),
   ).action(failover);
   request("backup", "Take a full backup now")
     .option("--name <name>", "label for this backup, such as before-migration")

@@ -38,8 +38,12 @@ const REASON_GIVEN: CelRule = {
   rule: "has(self.reason) || !(has(self.lost) || (has(self.allowDataLoss) && self.allowDataLoss))",
   message: "lost and allowDataLoss require a reason, which is recorded in the history",
 };
+const DEPOSAL_EXPLAINED: CelRule = {
+  rule: "has(self.reason) || !has(self.deposePrimary) || !self.deposePrimary",
+  message: "deposePrimary requires a reason, which is recorded in the history",
+};
 const SPEC_RULES: Partial<Record<RequestKind, readonly CelRule[]>> = {
-  FailoverRequest: [REASON_GIVEN],
+  FailoverRequest: [REASON_GIVEN, DEPOSAL_EXPLAINED],
   RestoreRequest: [ONE_TARGET, EXHAUSTIVE_SEARCH],
 };
 

@@ -132,6 +132,14 @@ test("an automatic failover is refused if the primary renews again", async () =>
   assert.deepEqual(swaps, []);
 });
 
+test("a manual failover is refused if the primary has resumed since the request", async () => {
+  const requested = flow("ada", "flood", judgedAt(6, { complete: true }));
+  const renewed = viewAt(8, { lease: { value: { ...lease, nonce: 5 }, revision: 8 } });
+  const { steps } = rig([], () => renewed);
+  const outcome = await steps.swap({ ...requested, request: { ...REQUEST, lastLeaseRevision: 7 } });
+  assert.match(JSON.stringify(outcome), /"refused":"paris is the primary and is serving.*--depose-primary/);
+});
+
 test("a manual failover estimates the loss again after a renewal, and is refused if it exceeds the budget", async () => {
   const grown = judgedAt(7, { within: false, estimate: { bytes: 10, ms: 9_000, lastKnown: null } });
   const refused = rig([grown]);

@@ -7,6 +7,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { pollUntil } from "../../../platform/runtime/poll.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
+import { isRenewedAfter, servingPrimaryRefusal } from "./serving-primary.ts";
 import { epochOfWorkflowId } from "./store.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
@@ -35,7 +36,7 @@ const latestLossAssessment = ({ proofs }: Pick<WorkflowRecord, "proofs">): LossA
 
 /**
  * A failover also begins while an epoch is slow to seal, and that epoch may still open. Returns null if the failover is still
- * needed. An operator may replace the primary that was serving at the request. Only an asynchronous plan does so automatically, and never
+ * needed. An operator may replace a serving primary with `--depose-primary`. Only an asynchronous plan does so automatically, and never
  * on the site that holds the lease.
  */
 function supersededRefusal(
@@ -44,6 +45,8 @@ function supersededRefusal(
 ): StepOutcome | null {
   const epochRecord = view?.epoch?.value;
   if (epochRecord?.phase !== "opened" || epochRecord.epoch !== epochOfWorkflowId(id)) return null;
+  if (request.lastLeaseRevision !== undefined && isRenewedAfter(view, request.lastLeaseRevision))
+    return { refused: servingPrimaryRefusal(epochRecord.primary ?? request.from) };
   const isSynchronous = (view?.opened?.value.acknowledgements ?? 0) > 0;
   const hasResumed = requestedBy === AUTOMATIC_REQUESTER && (isSynchronous || holder.kind !== "none");
   return hasResumed || request.isRestart === true || epochRecord.primary !== request.from

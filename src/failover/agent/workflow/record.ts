@@ -9,6 +9,7 @@ const requestSchema = z.object({
   coordinator: z.string(),
   restores: z.literal(true).optional(),
   isRestart: z.literal(true).optional(),
+  lastLeaseRevision: z.number().optional(),
 });
 const lossAssessmentSchema = z.object({
   estimate: z.object({

@@ -3,9 +3,7 @@ import { test } from "node:test";
 import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
-import { initialFailoverState } from "../../state-machine/site-state.ts";
-import { MEMBER_DOWN } from "../member/report.ts";
-import { buildWorkflowRequest, healthyPrimaryRefusal } from "./requests.ts";
+import { buildWorkflowRequest } from "./requests.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 
 const sites = ["a", "b", "c"];
@@ -86,27 +84,4 @@ test("a failover that waits for seals can be continued only by another failover"
   assert.ok(
     "refused" in buildWorkflowRequest({ kind: "switchover", by: "ada", to: "c" }, sealing, "b", sites),
   );
-});
-
-test("a failover from a primary that renews its lease requires a reason", () => {
-  const settings = {
-    timings: DEFAULT_LEASE_TIMINGS,
-    candidateSites: sites,
-    acknowledgements: 1,
-    whenReplicaLost: "continue" as const,
-    trigger: "automatic" as const,
-  };
-  const seenAt = (phase: "named" | "opened") => ({
-    ...initialFailoverState("b", settings, MEMBER_DOWN, 1),
-    view: view(phase),
-    leaseSighting: { leaseRevision: 5, firstSeenAtMs: 1_000, silentSinceMs: 1_000 },
-  });
-  const { silenceMs } = DEFAULT_LEASE_TIMINGS;
-  assert.match(
-    healthyPrimaryRefusal(seenAt("opened"), 1_000 + silenceMs - 1) ?? "",
-    /a is the primary .*switchover.*--reason/,
-  );
-  assert.equal(healthyPrimaryRefusal(seenAt("opened"), 1_000 + silenceMs), null);
-  assert.equal(healthyPrimaryRefusal(seenAt("named"), 1_000), null, "a stuck failover may be continued");
-  assert.equal(healthyPrimaryRefusal({ ...seenAt("opened"), leaseSighting: null }, 1_000), null);
 });

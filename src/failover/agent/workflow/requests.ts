@@ -15,8 +15,6 @@ import {
 import type { WorkflowHandlers } from "../api/server.ts";
 import { noPromotableSiteRefusal, promotableSites } from "../../state-machine/promotable.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
-import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
-import type { FailoverState } from "../../state-machine/site-state.ts";
 import {
   bestSwitchoverTarget,
   type SwitchoverCandidate,
@@ -24,6 +22,7 @@ import {
 } from "../../state-machine/workflows/switchover-target.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import { isPrimaryServing, servingPrimaryRefusal } from "./serving-primary.ts";
 import type { Unfence } from "./unfence.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { newWorkflowId, type WorkflowStore } from "./store.ts";
@@ -149,17 +148,6 @@ export function buildWorkflowRequest(
   }
 }
 
-/**
- * Explains why a failover from a healthy primary needs a reason. Returns null if the primary is silent or there is
- * none.
- */
-export function healthyPrimaryRefusal(state: FailoverState, nowMs: number): string | null {
-  const epochRecord = state.view?.epoch?.value;
-  const timeoutAtMs = leaseTimeoutAtMs(state);
-  if (epochRecord?.phase !== "opened" || timeoutAtMs === null || nowMs >= timeoutAtMs) return null;
-  return `${epochRecord.primary} is the primary and is renewing its lease: use 'outlast switchover --to SITE' to move the primary without data loss, or add --reason to force a failover`;
-}
-
 export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<WorkflowHandlers, "history"> {
   const { site, sites, candidates, policy, token, decisions, workflowStore, unfence, clock, log, signal } =
     options;
@@ -214,8 +202,8 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     async begin(rawBody, certifiedName) {
       const body = await withTarget(rawBody);
       if ("refused" in body) return body;
-      const state = decisions.state();
-      const { view } = state;
+      const isServing = body.kind === "failover" && (await isPrimaryServing(decisions.state, clock, signal));
+      const { view } = decisions.state();
       if (view === null) return { refused: "the consensus store has not answered yet" };
       if (options.withoutStandbys && REQUIRE_STANDBY.has(body.kind))
         return {
@@ -223,12 +211,15 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         };
       const builtRequest = buildWorkflowRequest(body, view, site, sites, candidates[0]);
       if ("refused" in builtRequest) return builtRequest;
-      const request: WorkflowRequest = policy.completeWorkflow?.(builtRequest) ?? builtRequest;
-      const healthyRefusal = request.kind === "failover" ? healthyPrimaryRefusal(state, clock.nowMs()) : null;
-      if (healthyRefusal !== null && body.reason === undefined) return { refused: healthyRefusal };
+      const mayDepose = body.deposePrimary === true && body.reason !== undefined;
+      if (isServing && !mayDepose) return { refused: servingPrimaryRefusal(builtRequest.from) };
+      const request: WorkflowRequest = {
+        ...(policy.completeWorkflow?.(builtRequest) ?? builtRequest),
+        ...(body.kind === "failover" && !mayDepose && { lastLeaseRevision: view.lease?.revision ?? 0 }),
+      };
       const others = candidates.filter((name) => name !== request.from);
       if (
-        healthyRefusal !== null &&
+        isServing &&
         policy.hasColdSites !== true &&
         others.length > 0 &&
         promotableSites(others, view).length === 0
@@ -250,7 +241,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       });
       const started = await workflowStore.begin(newRecord, view, signal);
       if (started !== null)
-        return { ...workflowResponseOf(started), ...(healthyRefusal !== null && { from: request.from }) };
+        return { ...workflowResponseOf(started), ...(isServing && { from: request.from }) };
       const alongside =
         request.kind === "unfence" && request.from === site ? await unfenceAlongside(newRecord) : null;
       return (

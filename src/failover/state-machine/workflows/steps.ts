@@ -64,6 +64,8 @@ export interface WorkflowRequest {
   readonly restores?: true | undefined;
   /** Failover only: it was requested to end another failover's wait for seals, and not to replace a serving primary. */
   readonly isRestart?: true | undefined;
+  /** Failover only: it is refused if the primary renews its lease after this revision. */
+  readonly lastLeaseRevision?: number | undefined;
 }
 
 const failoverSteps = ({ to }: WorkflowRequest): WorkflowStep[] => [

@@ -111,7 +111,13 @@ async function stoppedReplicas(agents: RigAgents) {
   await until("the status tolerates no further loss", 30_000, async () =>
     /tolerates the loss of 0 more/.exec(await statusText()),
   );
-  const { code, stdout, stderr } = await agents.runCli(null, "failover", "--reason", "a test");
+  const { code, stdout, stderr } = await agents.runCli(
+    null,
+    "failover",
+    "--depose-primary",
+    "--reason",
+    "a test",
+  );
   process.kill(await serverPidOf(primary), "SIGKILL");
   await until("the primary waits for a standby", 60_000, async () =>
     /step 'protect'/.exec(await statusText()),

@@ -134,7 +134,10 @@ test("three clusters: a manual failover, a forced recovery in the last one, and 
     await retry(`${site} has the policy`, () => clusters.apply(site, confirmationPolicy()));
   assert.equal(await write("london", 1), "1");
   const unneeded = await failover("london");
-  assert.match(unneeded.output, /paris is still serving.*NOT_AGREED .*requires --reason/s);
+  assert.match(
+    unneeded.output,
+    /paris is still serving.*NOT_AGREED .*requires --depose-primary and --reason/s,
+  );
   assert.equal(unneeded.code, 4);
 
   await clusters.lose("paris");

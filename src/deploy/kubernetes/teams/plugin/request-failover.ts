@@ -52,7 +52,7 @@ export async function requestFailover(
       estimated.message,
       request,
       spec.lost === undefined
-        ? "add the options if you accept the loss"
+        ? "check the status, and add the options if a failover is still needed"
         : `make sure that ${spec.lost.join(", ")} cannot serve clients, then add the options`,
     );
   if (isFinished(estimated.phase)) return await reportResult(kubectl, request, estimated);

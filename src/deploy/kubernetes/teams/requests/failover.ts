@@ -78,6 +78,7 @@ const awaitsConfirmation = ({ metadata }: KubernetesObject): RequestProgress =>
 function judgeEstimate({ spec, request }: FailoverTask, estimate: FailoverEstimate): RequestProgress {
   const missing = [
     ...(estimate.needsLossAccepted && spec.allowDataLoss !== true ? ["--allow-data-loss"] : []),
+    ...(estimate.needsDeposePrimary === true && spec.deposePrimary !== true ? ["--depose-primary"] : []),
     ...(estimate.needsReason && spec.reason === undefined ? ["--reason"] : []),
   ];
   const message = `nothing was changed${missing.length === 0 ? "" : `; the failover requires ${missing.join(" and ")}`}`;
@@ -141,6 +142,7 @@ async function failOver(
     ...flag("by", requesterOf(request, status)),
     ...flag("workload", spec.plan),
     ...(spec.allowDataLoss === true ? ["--allow-data-loss"] : []),
+    ...(spec.deposePrimary === true ? ["--depose-primary"] : []),
   ];
   // A backup tool may restore the status too, so Starting alone does not show that this very object was confirmed.
   const isLate = task.isLate || confirmationOf(request) !== "confirmed";

@@ -33,11 +33,9 @@ const failover = z.object({
     .boolean()
     .describe("Proceed even if the data loss may exceed the RPO objective. Requires reason.")
     .optional(),
+  deposePrimary: z.boolean().describe("Proceed even if the primary is serving. Requires reason.").optional(),
   // An agent accepts requests of up to 1 KiB.
-  reason: text(
-    "The reason to record in the history. It also permits a failover from a primary that is still serving.",
-    256,
-  ).optional(),
+  reason: text("The reason to record in the history.", 256).optional(),
   dryRun: z.boolean().describe("Only report the expected data loss.").optional(),
 });
 
