@@ -227,6 +227,8 @@ export type ReplicationAction =
        * that its data can be set aside.
        */
       readonly keepsData?: boolean;
+      /** Like `keepsData`, but only if the engine cannot list all divergent writes. */
+      readonly keepsUnlistedWrites?: boolean;
       /** Moves the data aside and says where. An engine that reseeds the member calls it first. */
       readonly setAside?: () => Promise<string>;
       readonly onProgress?: TransferProgress;

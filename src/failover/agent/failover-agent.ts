@@ -131,6 +131,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     fullPlan: options.plan,
     endReads: () => lease.endReads(),
     onFollows: historyRecorder.recordRejoin,
+    readOpenedEpochs: async () => (await historyRecorder.read(context.signal))?.openedEpochs ?? null,
     onMemberObserved: (observed, requestedAtMs) =>
       lease.recordObservation(observed, requestedAtMs, decisions.state()),
   });

@@ -60,7 +60,7 @@ export interface MemberReport {
   readonly isLogUnverified?: true;
   /** A standby with writes of its own, which `logHistory` leaves out. */
   readonly hasDiverged?: true;
-  /** Its data differs from the primary's, and either may be the right one. */
+  /** It holds rows or files that the primary lacks, which a reseed must preserve. */
   readonly hasOtherRows?: true;
   /** The epoch in which the member's peer found that it had lost flushed writes. */
   readonly revertedEpoch?: number;

@@ -100,7 +100,7 @@ WHERE TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 
 
 export async function rewindMariadb(
   context: ActionContext,
-  { source, divergentFile, onProgress, keepsData, setAside }: Extract<ReplicationAction, { kind: "rewind" }>,
+  { source, divergentFile, onProgress, keepsData, keepsUnlistedWrites, setAside }: Extract<ReplicationAction, { kind: "rewind" }>,
 ): Promise<Outcome<ActionProof>> {
   const { installed, member, clock, signal } = context;
   const where = describeMemberData(member);
@@ -211,7 +211,7 @@ export async function rewindMariadb(
       : `${lastGtids} was committed on this member and cannot be rolled back`;
     // The data is consistent again, so after a failed clone the member starts on it and the rewind is repeated.
     await removeTree(rewindMarker);
-    if (keepsData === true)
+    if (keepsData === true || (keepsUnlistedWrites === true && divergence.value.remark !== null))
       return definiteFailure(
         "HISTORIES_ALIKE" satisfies RecoverableReplicationError,
         `${obstacle}; ${savedSummary}`,

@@ -198,7 +198,7 @@ export async function rewindPostgresql(
   if (forkLsn < sourceStatus.value.wal.oldestLsn)
     return walRemovedFailure(member, source.name, forkLsn, sourceStatus.value.wal.oldestLsn);
   // The saved WAL is of use only with a base backup from before the fork, which may have been lost with the other sites.
-  if (action.keepsData === true && remark !== null)
+  if ((action.keepsData === true || action.keepsUnlistedWrites === true) && remark !== null)
     return definiteFailure(
       "HISTORIES_ALIKE" satisfies RecoverableReplicationError,
       `it may have acknowledged writes that ${divergentFile} does not list`,

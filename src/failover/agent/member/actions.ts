@@ -69,6 +69,7 @@ export interface MemberActionsOptions
   /** Aborts the running action. An interrupted clone leaves no partial data. */
   readonly signal: AbortSignal;
   readonly onFollows: StandbyAttacherOptions["onFollows"];
+  readonly readOpenedEpochs: StandbyAttacherOptions["readOpenedEpochs"];
   /** Called after each action, to observe the member immediately. */
   readonly onDone: () => Promise<void>;
 }

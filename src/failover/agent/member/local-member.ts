@@ -24,6 +24,7 @@ export interface LocalMemberOptions extends AgentContext {
   readonly dataDirectory: string;
   readonly endReads: MemberActionsOptions["fence"]["endReads"];
   readonly onFollows: MemberActionsOptions["onFollows"];
+  readonly readOpenedEpochs: MemberActionsOptions["readOpenedEpochs"];
   readonly restoreBackup: MemberActionsOptions["restoreBackup"];
   readonly walArchive: MemberActionsOptions["walArchive"];
   readonly fullPlan: Plan;

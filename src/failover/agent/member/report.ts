@@ -16,6 +16,8 @@ export const MEMBER_DOWN: MemberReport = {
   followedEpoch: null,
 };
 
+const OTHER_ROWS_CODES = ["REPLICA_DIVERGED", "VOLUME_DIVERGENT_SNAPSHOT"];
+
 /** Derives a log's branches from the epochs recorded in it. Branch 0 precedes the first epoch. */
 export function logHistoryOf({ epochs, flushed }: Pick<ReplicationView, "epochs" | "flushed">): LogHistory {
   const branches = [0, ...epochs.map(({ epoch }) => epoch)];
@@ -84,7 +86,7 @@ export function memberReport(
       replication.replaying && replication.delay?.endKnown === false ? [] : logHistoryOf(replication),
     ...(replication.delay === undefined ? {} : { isDelayed: true }),
     ...(replication.diverged === true ? { hasDiverged: true } : {}),
-    ...(problems.some(({ code }) => code === "REPLICA_DIVERGED") ? { hasOtherRows: true } : {}),
+    ...(problems.some(({ code }) => OTHER_ROWS_CODES.includes(code)) ? { hasOtherRows: true } : {}),
     ...(replication.revertedEpoch === undefined ? {} : { revertedEpoch: replication.revertedEpoch }),
     attachedEpoch: metadata.mayHaveDiscardedWrites ? metadata.sealedEpoch : (metadata.attached?.epoch ?? 0),
     ...(counters === undefined

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../platform/runtime/clock.ts";
 import { type StandbyAttacherOptions, startStandbyAttacher } from "./attach.ts";
@@ -13,7 +15,7 @@ const engineObserving = (replication: object) => ({
 });
 
 /** Follows a primary with data that an interrupted rewind has left, and lists what happens until the clone fails. */
-async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = false): Promise<string[]> {
+async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = false, overrides = {}, failure = /the clone failed/): Promise<string[]> {
   const steps: string[] = [];
   const { signal } = new AbortController();
   const replication = { inRecovery: false, epochs: [{ epoch: 2 }] };
@@ -21,7 +23,7 @@ async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = 
     engine: { ...engineObserving(replication), hasOtherRows: async () => hasOtherRows },
     member: { hasData: async () => false, stop: async () => {}, start: () => {} },
     metadataFile: {
-      current: () => ({ sealedEpoch: 1, following: null, mayHaveDivergentData }),
+      current: () => ({ sealedEpoch: 1, following: null, attached: { epoch: 2 }, mayHaveDivergentData }),
       update: async () => {},
     },
     spec: { name: "paris", members: [{ name: "london" }] },
@@ -32,8 +34,9 @@ async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = 
     setAside: async () => steps.push("set aside"),
     clock: systemClock,
     signal,
+    ...overrides,
   } as unknown as StandbyAttacherOptions);
-  await assert.rejects(attacher.follow("london", 2, false), /the clone failed/);
+  await assert.rejects(attacher.follow("london", 2, false), failure);
   return steps;
 }
 
@@ -47,6 +50,25 @@ test("an ordinary reseed reports no divergent writes", async () => {
 
 test("an automatic reseed reports and sets aside rows that differ from the primary's", async () => {
   assert.deepEqual(await stepsOfFailedClone(false, true), ["notice", "set aside"]);
+});
+
+test("after a failover that accepted a loss, a reseed sets the data aside, but not beside an earlier copy", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "outlast-kept-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const stepsAfter = (lossyEpoch: number | null, failure?: RegExp) => {
+    const record = (epoch: number) => ({ epoch, acceptedLoss: epoch === lossyEpoch ? { by: "ada" } : null });
+    const history = {
+      spec: { name: "paris", members: [{ name: "london" }], memberDirectory: join(directory, "member") },
+      state: () => ({ view: { epoch: { value: record(4) } } }),
+      readOpenedEpochs: async () => [record(2), record(3)],
+    };
+    return stepsOfFailedClone(false, false, history, failure);
+  };
+  // The site was last attached in epoch 2.
+  for (const epoch of [null, 2]) assert.deepEqual(await stepsAfter(epoch), []);
+  for (const epoch of [3, 4]) assert.deepEqual(await stepsAfter(epoch), ["notice", "set aside"]);
+  await mkdir(join(directory, "member-before-1"));
+  assert.deepEqual(await stepsAfter(4, /member-before-1 is kept too/), []);
 });
 
 test("a standby that seemed to hold a prefix but had to be rewound reports its divergent transactions", async () => {
@@ -192,6 +214,7 @@ async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomple
     noteDivergence: async () => steps.push("notice"),
     setAside: async () => steps.push("set aside"),
     onFollows: ({ divergent }: { divergent: number | null }) => steps.push(divergent),
+    readOpenedEpochs: async () => [],
     clock: systemClock,
     signal,
   } as unknown as StandbyAttacherOptions);

@@ -249,9 +249,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     }
   }
 
-  const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
+  const reseed = async (source: Source, epoch: number, cancel: AbortSignal, isPrefixOfPrimary = false) => {
     await member.stop(DEMOTE_GRACE_MS);
-    setAsideNote = (await kept.beforeReseed()) ?? setAsideNote;
+    setAsideNote = (await kept.beforeReseed(isPrefixOfPrimary)) ?? setAsideNote;
     const cloned = await clone({ source }, epoch, cancel);
     const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
     setAsideNote = null;
@@ -287,7 +287,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   };
   const recover = (stranded: StrandedStandby, source: Source, epoch: number) =>
     rejoin.recover(stranded, source, epoch, (cancel) =>
-      withSourceRestored(() => reseed(source, epoch, cancel)),
+      withSourceRestored(() => reseed(source, epoch, cancel, stranded.kind === "behind")),
     );
   const rewind: Attach = async (source, epoch) => {
     // Do not retry a failed rewind. Each attempt would start the data standalone and write another file of divergent

@@ -1,9 +1,14 @@
 // Decides which of a standby's data must outlast a rewind or a reseed (attach.ts), and leaves a notice before it is touched.
+import { OutlastError } from "../../../core/outcome.ts";
 import type { Engine, MemberSpec } from "../../../engines/contracts/engine.ts";
+import { listKeptDirectories } from "../../../engines/shared/clone-space.ts";
 import { isUncheckedVoter } from "../../state-machine/restarted-primary.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
+import type { EpochOpenedRecord } from "../../state-machine/workflows/history-records.ts";
+import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
+import type { MemberRequests } from "../member/requests.ts";
 
 export interface KeptDataOptions {
   readonly engine: Engine;
@@ -11,6 +16,9 @@ export interface KeptDataOptions {
   readonly metadataFile: AgentMetadataFile;
   readonly spec: MemberSpec;
   readonly state: () => FailoverState;
+  readonly requests: Pick<MemberRequests, "notYet">;
+  /** Returns null if the store does not respond. */
+  readonly readOpenedEpochs: () => Promise<readonly EpochOpenedRecord[] | null>;
   /** Preserves the data that a reseed would replace, and says where. */
   readonly setAside: () => Promise<string>;
   /** Otherwise only data that may be the only copy of acknowledged writes is set aside. */
@@ -26,18 +34,53 @@ export interface KeptData {
    * again, so they do not look divergent.
    */
   protectUncheckedWrites(): Promise<void>;
-  /** Returns where the stopped member's data was moved, or null if a clone may replace it. */
-  beforeReseed(): Promise<string | null>;
+  /**
+   * Returns where the stopped member's data was moved, or null if a clone may replace it. Throws RESEED_REQUIRED instead
+   * of keeping a second directory after an ordinary failover.
+   */
+  beforeReseed(isPrefixOfPrimary: boolean): Promise<string | null>;
   /** Returns the fields of the action that protect the stopped member's data. */
-  beforeRewind(): Promise<{ readonly keepsData: boolean; readonly setAside?: () => Promise<string> }>;
+  beforeRewind(): Promise<{
+    readonly keepsData: boolean;
+    readonly keepsUnlistedWrites: boolean;
+    readonly setAside?: () => Promise<string>;
+  }>;
 }
 
 export function keptData(options: KeptDataOptions): KeptData {
   const { engine, member, metadataFile, spec } = options;
 
-  function isUnchecked(): boolean {
+  function lastEpoch(): number {
     const { attached, promoted } = metadataFile.current();
-    return isUncheckedVoter(options.state(), Math.max(attached?.epoch ?? 0, promoted?.epoch ?? 0));
+    return Math.max(attached?.epoch ?? 0, promoted?.epoch ?? 0);
+  }
+  const isUnchecked = (): boolean => isUncheckedVoter(options.state(), lastEpoch());
+
+  /** The failovers since this site's last epoch that may have left acknowledged commits behind. */
+  async function missedLossyFailovers(): Promise<Pick<EpochOpenedRecord, "acceptedLoss">[]> {
+    const current = options.state().view?.epoch?.value;
+    if (current === undefined || current.epoch <= lastEpoch()) return [];
+    const opened =
+      (await options.readOpenedEpochs()) ?? options.requests.notYet("the consensus store does not answer");
+    return [...opened, current].filter(({ epoch, acceptedLoss }) => epoch > lastEpoch() && acceptedLoss !== null);
+  }
+
+  /** What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write. */
+  const hasAnyData = async (): Promise<boolean> =>
+    (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null;
+
+  async function setUniqueCommitsAside(): Promise<string> {
+    const earlier = (await listKeptDirectories(spec.memberDirectory)).join(", ");
+    if (earlier !== "")
+      throw new OutlastError({
+        code: "RESEED_REQUIRED",
+        definite: true,
+        what: `its data may have commits that no other site has, and is not set aside while ${earlier} is kept too: remove that or move it elsewhere`,
+        where: `site ${spec.name}`,
+        next: `review ${earlier}, then remove it`,
+      });
+    await options.noteDivergence("this site may have had commits that a failover left behind");
+    return await options.setAside();
   }
 
   const noteDivergence = (): Promise<void> =>
@@ -60,20 +103,25 @@ export function keptData(options: KeptDataOptions): KeptData {
       if (isUnchecked() && (await member.hasData()))
         await metadataFile.update(() => ({ mayHaveDivergentData: true }));
     },
-    async beforeReseed() {
+    async beforeReseed(isPrefixOfPrimary) {
       const { mayHaveDivergentData } = metadataFile.current();
-      // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
       const keepsData = mayHaveDivergentData
-        ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
+        ? await hasAnyData()
         : options.alwaysSetsAside && (await member.hasData());
       if (keepsData && mayHaveDivergentData) await noteDivergence();
       if (keepsData) return await options.setAside();
-      return (await hasOtherRows()) ? await setOtherRowsAside() : null;
+      if (await hasOtherRows()) return await setOtherRowsAside();
+      const mayBeUnique = !isPrefixOfPrimary && (await hasAnyData()) && (await missedLossyFailovers()).length > 0;
+      return mayBeUnique ? await setUniqueCommitsAside() : null;
     },
     async beforeRewind() {
       const { mayHaveDivergentData: keepsData } = metadataFile.current();
       if (keepsData) await noteDivergence();
-      return { keepsData, ...((await hasOtherRows()) && { setAside: setOtherRowsAside }) };
+      // An automatic failover stays within the RPO objective, so the log that a rewind saves is enough.
+      const keepsUnlistedWrites = (await missedLossyFailovers()).some(
+        ({ acceptedLoss }) => acceptedLoss !== null && acceptedLoss.by !== AUTOMATIC_REQUESTER,
+      );
+      return { keepsData, keepsUnlistedWrites, ...((await hasOtherRows()) && { setAside: setOtherRowsAside }) };
     },
   };
 }

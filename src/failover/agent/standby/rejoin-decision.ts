@@ -36,7 +36,7 @@ const BACKOFF_MS = 5_000;
 const BACKOFF_MAX_MS = 600_000;
 /** For attempts that transfer no data and that an operator's fix should end soon. */
 const CHEAP_BACKOFF_MAX_MS = 30_000;
-const CHEAP_FAILURES = ["NO_SPACE_FOR_CLONE", "ARCHIVE_LACKS_WAL"];
+const CHEAP_FAILURES = ["NO_SPACE_FOR_CLONE", "ARCHIVE_LACKS_WAL", "RESEED_REQUIRED"];
 
 export const rejoinBackoffMs = ({ count, failure }: Omit<FailedRejoinAttempts, "atMs">): number =>
   Math.min(

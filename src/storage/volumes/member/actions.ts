@@ -13,6 +13,7 @@ import type {
 import { FAILED_HANDOVER, type HandoverResult } from "../../../engines/contracts/replication.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
+import { movePreservedUndoLogs } from "../synchronous/undo-log.ts";
 import { RpcError } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { callVolumeHost, HANDOVER_SEND_MS, HANDOVER_STOP_MS } from "./host-api.ts";
@@ -173,6 +174,7 @@ export function attachVolumeMember(
         );
       case "reseed": {
         await mode.detach(layout);
+        await movePreservedUndoLogs(layout.replicaDirectory, layout.divergentDirectory);
         await removeTree(layout.replicaDirectory);
         await configureStopped({ isSealed: false });
         return done({ what: `full resync from ${action.source.name}`, timeline: 0, position: 0 });

@@ -4,6 +4,7 @@
 // A standby is a secondary replica of the volume. Promotion makes that replica the primary, mounts it and starts the
 // engine, which performs crash recovery. The engine's own driver then makes it a primary without standbys
 // (docs/adr/0018).
+import { rename } from "node:fs/promises";
 import { type Plan, VOLUME_PORT, type VolumeSpec } from "../../../core/plan/plan.ts";
 import type {
   Engine,
@@ -15,6 +16,7 @@ import type {
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { outlastCommand } from "../../../platform/runtime/process.ts";
+import { movePreservedUndoLogs } from "../synchronous/undo-log.ts";
 import type { VolumeHostTask } from "./host-task.ts";
 import { memberOnVolume, volumeMemberLayout } from "./layout.ts";
 import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from "./peers.ts";
@@ -50,8 +52,14 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
     },
     hasData: (directory) => mode.hasData(volumeMemberLayout(directory)),
     async removeData(directory) {
-      await mode.detach(volumeMemberLayout(directory));
+      const layout = volumeMemberLayout(directory);
+      await mode.detach(layout);
+      await movePreservedUndoLogs(layout.replicaDirectory, layout.divergentDirectory);
       await removeTree(directory);
+    },
+    async setAside(directory, asideDirectory) {
+      await mode.detach(volumeMemberLayout(directory));
+      await rename(directory, asideDirectory);
     },
     attach: (member) => remoteVolumeObserver(member, options.clock),
     replication: {

@@ -3,7 +3,7 @@
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { type DiskFile, openDiskFile, readUnlessDamaged } from "../../../platform/runtime/files/disk-file.ts";
-import { removeTree, fileSize, syncDirectory } from "../../../platform/runtime/files/files.ts";
+import { removeTree, fileSize, listDirectory, makeDirectory, syncDirectory } from "../../../platform/runtime/files/files.ts";
 import { bootId } from "../../../platform/runtime/process-identity.ts";
 import { RESYNC_CHUNK_BYTES } from "./digests.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";
@@ -106,11 +106,26 @@ export const removeUndoLog = (directory: string): Promise<void> => removeTree(un
 export const hasUndoLog = async (directory: string): Promise<boolean> =>
   (await fileSize(undoLogPath(directory))) !== null;
 
-/** Renames the undo log to preserve it for the operator, and returns its path. */
-export async function preserveUndoLog(directory: string, epoch: number): Promise<string> {
-  const basePath = join(directory, `only-here-before-epoch-${epoch}`);
+const PRESERVED_PREFIX = "only-here-before-epoch-";
+
+/** Moves the preserved undo logs out of a replica that is about to be removed. `target` is on the same file system. */
+export async function movePreservedUndoLogs(directory: string, target: string): Promise<void> {
+  for (const name of await listDirectory(directory)) {
+    if (!name.startsWith(PRESERVED_PREFIX)) continue;
+    await rename(join(directory, name), await unusedPath(join(await makeDirectory(target), name)));
+    await syncDirectory(target);
+  }
+}
+
+async function unusedPath(basePath: string): Promise<string> {
   let path = basePath;
   for (let next = 2; (await fileSize(path)) !== null; next += 1) path = `${basePath}.${next}`;
+  return path;
+}
+
+/** Renames the undo log to preserve it for the operator, and returns its path. */
+export async function preserveUndoLog(directory: string, epoch: number): Promise<string> {
+  const path = await unusedPath(join(directory, `${PRESERVED_PREFIX}${epoch}`));
   await rename(undoLogPath(directory), path);
   await syncDirectory(directory);
   return path;
