@@ -91,7 +91,7 @@ export async function readTokenFile(path: string | undefined): Promise<string | 
 export const operatorName = (by: string | undefined): string => by ?? ownUserName() ?? userInfo().username;
 
 /** `preferredSite` is the site whose agent is tried first. */
-async function openAgentSession(
+export async function openAgentSession(
   plan: Plan,
   { tokenFile, via, by, reason }: AgentCommandOptions,
   signal: AbortSignal,

@@ -128,6 +128,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   unfence: ["outlast unfence -f plan.yaml --token-file token --site paris"],
   pause: ["outlast pause -f plan.yaml --token-file token --reason 'network maintenance'"],
   resume: ["outlast resume -f plan.yaml --token-file token"],
+  review: ["outlast review -f plan.yaml --token-file token --reason 'entered the 12 lost orders again'"],
   config: ["outlast config show -f plan.yaml"],
   "config set": [
     "outlast config set -f plan.yaml --token-file token work_mem=64MB 'search_path=\"$user\", public'",

@@ -184,6 +184,11 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     group: "Fail over",
     load: () => import("./commands/failover/resume.ts"),
   },
+  review: {
+    summary: "Record the review of a data loss",
+    group: "Fail over",
+    load: () => import("./commands/failover/review.ts"),
+  },
   config: {
     summary: "Change or show PostgreSQL settings on all sites",
     group: "Maintain",

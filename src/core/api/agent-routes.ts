@@ -5,6 +5,7 @@ import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
 import { probeTargetsSchema } from "./client-path.ts";
 import { agentDrillResponseSchema } from "./drill.ts";
 import {
+  lossReviewResponseSchema,
   siteCheckResponseSchema,
   workflowResponseSchema,
   storeRebuildResponseSchema,
@@ -121,6 +122,19 @@ export const AGENT_ROUTES = {
     path: "/v1/history",
     summary: "List the workload's failovers, switchovers and other operations, oldest first",
     responses: { 200: agentHistorySchema, 503: refusalSchema },
+  },
+  reviewLoss: {
+    method: "POST",
+    path: "/v1/history/reviews",
+    summary:
+      "Record a review of the data losses that exceed the RPO objective. Requires a user certificate with the role accept-loss, or the agent's token",
+    responses: {
+      202: lossReviewResponseSchema,
+      400: refusalSchema,
+      401: refusalSchema,
+      403: refusalSchema,
+      409: refusalSchema,
+    },
   },
   readyz: {
     method: "GET",

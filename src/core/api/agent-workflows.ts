@@ -121,8 +121,16 @@ export const historyEntrySchema = z.object({
   reallyLost: z.object({ transactions: z.int(), words: z.string() }).nullable(),
   /** Why `reallyLost` is null for a change of primary. Earlier releases omit it. */
   lossUnknownBecause: z.string().optional(),
+  /** The failover is known to have lost more than the RPO objective allows, and nobody has run `outlast review`. */
+  needsReview: z.boolean().optional(),
   steps: z.array(z.object({ step: z.string(), what: z.string(), by: z.string() })).readonly(),
 });
 export type AgentHistoryEntry = z.infer<typeof historyEntrySchema>;
+
+export const lossReviewRequestSchema = z.object({ by: z.string().min(1), reason: z.string().min(1) });
+export type LossReviewRequest = z.infer<typeof lossReviewRequestSchema>;
+/** The epochs whose data loss the request has marked as reviewed. */
+export const lossReviewResponseSchema = z.object({ epochs: z.array(z.int()) });
+export type LossReviewResponse = z.infer<typeof lossReviewResponseSchema>;
 
 export const agentHistorySchema = z.object({ site: z.string(), items: z.array(historyEntrySchema) });

@@ -61,6 +61,13 @@ export const FAILOVER_ERRORS = {
     remedy:
       "Fix the error in member.log in the agent's data directory. If it cannot be repaired, run 'outlast failover --reason TEXT' for the primary, or 'outlast reinitialise SITE --reason TEXT' for a standby.",
   },
+  DATA_LOSS_UNREVIEWED: {
+    exitCodes: [1],
+    meaning:
+      "A failover is known to have lost more than the RPO objective allows, and nobody has reviewed that loss. The primary may be serving normally.",
+    remedy:
+      "Read 'outlast history', recover the writes that you need from the former primary, then run 'outlast review --reason TEXT'.",
+  },
   DATA_FOLDER_LOCKED: {
     exitCodes: [3],
     meaning: "Another agent, or a process that one started, holds the lock on this data directory.",

@@ -66,7 +66,7 @@ export const OPERATION_ERRORS = {
   REASON_MISSING: {
     exitCodes: [2],
     meaning:
-      "'outlast failover' requires --reason together with --allow-data-loss, --depose-primary or --lost.",
+      "'outlast failover' requires --reason together with --allow-data-loss, --depose-primary or --lost. 'outlast review' always requires it.",
     remedy: "Add --reason with an explanation, which is recorded in the history.",
   },
   SETTINGS_NOT_READ: {

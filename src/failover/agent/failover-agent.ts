@@ -120,6 +120,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   const historyRecorder = startFailoverHistoryRecorder({
     ...context,
     author: authors.history,
+    reviewAuthor: authors.reviews,
     hasApplicationStarted: plan.policy.hasApplicationStarted,
   });
   const localMember = startLocalMember({

@@ -6,7 +6,11 @@ import { dataSites, type Plan, PORTS, type Site } from "../../core/plan/plan.ts"
 import { requireAddress } from "../../core/plan/site-address.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
 import { type JsonResponse, requestJson } from "../../platform/protocols/http/client.ts";
-import type { StoreRebuildRequest, WorkflowRequestBody } from "../../core/api/agent-workflows.ts";
+import type {
+  LossReviewRequest,
+  StoreRebuildRequest,
+  WorkflowRequestBody,
+} from "../../core/api/agent-workflows.ts";
 
 const CALL_TIMEOUT_MS = 5_000;
 
@@ -37,7 +41,7 @@ export function agentsToContact(
 interface AgentRequest {
   readonly token: string | null;
   /** Absent: a GET request. */
-  readonly payload?: WorkflowRequestBody | StoreRebuildRequest | OperationRequestBody;
+  readonly payload?: WorkflowRequestBody | StoreRebuildRequest | OperationRequestBody | LossReviewRequest;
 }
 
 /** Returns null if the agent does not respond. */

@@ -96,6 +96,9 @@ export function formatFailoverHistory(items: readonly AgentHistoryEntry[]): stri
       ...(entry.because === null ? [] : [`  outcome: ${entry.because}`]),
       ...(entry.predictedLoss === null ? [] : [`  predicted data loss: ${entry.predictedLoss.words}`]),
       ...(actualLoss === null ? [] : [`  actual data loss: ${actualLoss}`]),
+      ...(entry.needsReview === true
+        ? ["  the loss exceeds the RPO objective, and awaits 'outlast review'"]
+        : []),
       ...entry.steps.map(({ step, what, by }) => `  ${step} (${by}): ${what}`),
     ];
   });

@@ -1,10 +1,10 @@
-// Finds the actual data loss of the failover that began the current epoch, for `outlast status`.
+// Finds the actual data loss of the failover that began the current epoch, and the losses that await a review, for `outlast status`.
 import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
 import { actualLossLabel } from "../../core/api/history-labels.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
-import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { isHandover } from "../state-machine/workflows/steps.ts";
+import type { ExternalProblem } from "../status/external-problems.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
 import { fetchFailoverHistory } from "./history.ts";
 import type { SiteQueryOptions } from "./query-sites.ts";
@@ -18,6 +18,7 @@ export interface LastFailover {
 
 /** The agent reads the whole history from the store, so `--watch` does not ask at every poll. */
 const REREAD_MS = 10_000;
+const RETRY_MS = 500;
 
 const notChecked = (epoch: number, because: string): LastFailover => ({
   epoch,
@@ -36,25 +37,56 @@ export function lastFailoverOf(items: readonly AgentHistoryEntry[], epoch: numbe
   return { epoch, lostWrites, message: actualLossLabel(entry) ?? "unknown" };
 }
 
-export function lastFailoverReader(
+/** Pure. */
+export const unreviewedLosses = (items: readonly AgentHistoryEntry[], location: string): ExternalProblem[] =>
+  items
+    .filter(({ needsReview }) => needsReview === true)
+    .map(({ epoch, reallyLost, predictedLoss }) => ({
+      location,
+      definite: true,
+      code: "DATA_LOSS_UNREVIEWED",
+      cause: `the failover to epoch ${epoch} lost more than the RPO objective allows: ${(reallyLost ?? predictedLoss)?.words}`,
+      remedy:
+        "see 'outlast history' and recover the writes that you need, then run 'outlast review --reason TEXT'",
+    }));
+
+export interface PastFailovers {
+  readonly lastFailover: LastFailover | null;
+  readonly problems: readonly ExternalProblem[];
+}
+
+const NO_FAILOVERS: PastFailovers = { lastFailover: null, problems: [] };
+
+export function pastFailoversReader(
   plan: Plan,
-  { timeoutMs, clock, signal }: SiteQueryOptions,
-): (status: WorkloadStatus) => Promise<LastFailover | null> {
-  let last: { readonly epoch: number; readonly atMs: number; readonly result: LastFailover | null } | null =
+  { clock, signal }: Pick<SiteQueryOptions, "clock" | "signal">,
+): (status: WorkloadStatus) => Promise<PastFailovers> {
+  let last: { readonly epoch: number; readonly untilMs: number; readonly result: PastFailovers } | null =
     null;
-  return async ({ phase, primary, epoch }) => {
-    if (phase !== "serving" || primary === null || epoch === null || epoch <= 1) return null;
-    if (last?.epoch === epoch && clock.nowMs() - last.atMs < REREAD_MS) return last.result;
+
+  async function read(primary: string, epoch: number): Promise<PastFailovers> {
     try {
-      const history = await withTimeout(timeoutMs, signal, (bounded) =>
-        fetchFailoverHistory(plan, primary, bounded),
-      );
-      const result = history === null ? null : lastFailoverOf(history.items, epoch);
-      last = { epoch, atMs: clock.nowMs(), result };
-      return result;
-    } catch (cause) {
-      if (!(cause instanceof OutlastError)) throw cause;
-      return notChecked(epoch, `the history cannot be read: ${cause.failure.what}`);
+      const history = await fetchFailoverHistory(plan, primary, signal);
+      if (history === null) return NO_FAILOVERS;
+      const { items } = history;
+      return { lastFailover: lastFailoverOf(items, epoch), problems: unreviewedLosses(items, primary) };
+    } catch (error) {
+      if (!(error instanceof OutlastError)) throw error;
+      const { what, next: remedy } = error.failure;
+      const cause = `the history cannot be read: ${what}`;
+      return {
+        lastFailover: notChecked(epoch, cause),
+        problems: [{ location: primary, definite: false, code: "CHECK_FAILED", cause, remedy }],
+      };
     }
+  }
+
+  return async ({ phase, primary, epoch }) => {
+    if (phase !== "serving" || primary === null || epoch === null || epoch <= 1) return NO_FAILOVERS;
+    if (last?.epoch === epoch && clock.nowMs() < last.untilMs) return last.result;
+    const result = await read(primary, epoch);
+    const isRead = result.problems.every(({ definite }) => definite);
+    last = { epoch, untilMs: clock.nowMs() + (isRead ? REREAD_MS : RETRY_MS), result };
+    return result;
   };
 }

@@ -18,7 +18,7 @@ export interface StatusReport {
   readonly backups: PlanBackupStatus | null;
   /** Absent or null if the plan keeps no proof records. */
   readonly proof?: ProofStatus | null;
-  /** Absent or null unless a failover began the current epoch. A past loss does not affect the present health. */
+  /** Absent or null unless a failover began the current epoch. */
   readonly lastFailover?: LastFailover | null;
 }
 

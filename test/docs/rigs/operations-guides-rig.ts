@@ -215,6 +215,7 @@ async function withPrimaryDown(agents: RigAgents, { follow }: GuideShell, headin
 const failures: Chapter = async (agents, shell) => {
   await withPrimaryDown(agents, shell, "Accept data loss");
   await healthy();
+  await shell.follow("failover", "Review a data loss", atParis);
   await shell.follow("failover", "Schedule a switchover", {
     ...atParis,
     observe: statusShows(/scheduled: /, /--cancel/),

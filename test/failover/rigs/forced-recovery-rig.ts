@@ -143,11 +143,11 @@ async function returnSingly(cast: Cast) {
   const { primary } = await untilRejoined(cast);
   const audit = await auditWrites(cast, sinceMs);
   // A standby is a voter in the store before it has caught up, and a failover then rightly waits for an operator.
-  await until(
-    "status reports that a site may fail",
-    120_000,
-    async () => (await jsonOf("status")).code === 0,
-  );
+  await until("status reports that a site may fail", 120_000, async () => {
+    // A loss may become known only once a rejoin has been recorded.
+    await agents.runCli(survivor, "review", "--reason", "a test");
+    return (await jsonOf("status")).code === 0;
+  });
   // The rebuilt store must survive the loss of the site that created it.
   await agents.lose(survivor);
   const successor = await until("another site acknowledges", 90_000, async () => {

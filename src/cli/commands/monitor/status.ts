@@ -28,7 +28,7 @@ import {
 } from "../../../failover/client/status-view.ts";
 import { workloadSamples } from "../../../failover/status/workload-metrics.ts";
 import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";
-import { lastFailoverReader } from "../../../failover/client/last-failover.ts";
+import { pastFailoversReader } from "../../../failover/client/last-failover.ts";
 import { querySites } from "../../../failover/client/query-sites.ts";
 import { planBackupReader, pollBackupStatus } from "../../../storage/backup/output/plan-backup-status.ts";
 import { evidenceDirectory } from "../../../platform/runtime/directories.ts";
@@ -136,6 +136,7 @@ async function show(options: Options): Promise<void> {
   const evidence = options.evidence ?? evidenceDirectory();
   let lastDrill = await describeLastDrill(evidence, plan, clock);
   const readBackups = planBackupReader(plan, clock, signal, options.searchTimeout);
+  const readPastFailovers = pastFailoversReader(plan, { clock, signal });
   let drillReadAtMs = clock.nowMs();
   const queryStatus = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
     if (clock.nowMs() - drillReadAtMs > EVIDENCE_EVERY_MS) {
@@ -148,14 +149,14 @@ async function show(options: Options): Promise<void> {
       queryBalancerFindings(plan, bounds),
       queryTunnelProblems(plan, bounds),
     ]);
-    return withExternalProblems(aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill }), {
+    const status = aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill });
+    return withExternalProblems(status, {
       ...dns,
-      problems: [...dns.problems, ...tunnel],
+      problems: [...dns.problems, ...tunnel, ...(await readPastFailovers(status)).problems],
     });
   };
-  const readLastFailover = lastFailoverReader(plan, { timeoutMs, clock, signal });
   const viewOf = async (report: StatusReport) =>
-    workloadView({ ...report, lastFailover: await readLastFailover(report.status) });
+    workloadView({ ...report, lastFailover: (await readPastFailovers(report.status)).lastFailover });
   const firstProofs = readProofsOf(() => planProofSubject(plan), signal);
   if (listen !== undefined || watch === true) {
     await using _identity = reloadTlsIdentity(plan, options, subjectOf(options), RELOADING);

@@ -100,7 +100,14 @@ WHERE TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 
 
 export async function rewindMariadb(
   context: ActionContext,
-  { source, divergentFile, onProgress, keepsData, keepsUnlistedWrites, setAside }: Extract<ReplicationAction, { kind: "rewind" }>,
+  {
+    source,
+    divergentFile,
+    onProgress,
+    keepsData,
+    keepsUnlistedWrites,
+    setAside,
+  }: Extract<ReplicationAction, { kind: "rewind" }>,
 ): Promise<Outcome<ActionProof>> {
   const { installed, member, clock, signal } = context;
   const where = describeMemberData(member);

@@ -41,6 +41,9 @@ import {
 import { AGENT_ROUTES, peerReturnedSchema } from "../../../core/api/agent-routes.ts";
 import {
   type AgentHistoryEntry,
+  type LossReviewRequest,
+  lossReviewRequestSchema,
+  type LossReviewResponse,
   siteCheckRequestSchema,
   type StoreRebuildResponse,
   type StoreRebuildRequest,
@@ -86,6 +89,11 @@ export interface WorkflowHandlers {
   >;
   /** Returns null if the store does not respond. */
   history(): Promise<readonly AgentHistoryEntry[] | null>;
+  /** Absent on a witness. */
+  readonly reviewLoss?: (
+    request: LossReviewRequest,
+    certifiedName: string | null,
+  ) => Promise<LossReviewResponse | { readonly refused: string }>;
 }
 
 export interface RebuildRefusal {
@@ -153,6 +161,21 @@ function addSiteCheckRoute(app: FastifyInstance, checkSite: SiteCheck): void {
     return check === null
       ? send(reply, 400, { error: "the request must name a data site of the plan" })
       : send(reply, 200, { failure: await check });
+  });
+}
+
+function addReviewRoute(app: FastifyInstance, { reviewLoss, token }: WorkflowHandlers): void {
+  app.post(AGENT_ROUTES.reviewLoss.path, async (request, reply) => {
+    const denial = authorisationFailure(request, ["accept-loss"], token);
+    if (denial !== null) return send(reply, denial.status, denial.body);
+    const parsed = lossReviewRequestSchema.safeParse(request.body);
+    if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
+    const principal = requestPrincipal(request.raw);
+    const reviewed = (await reviewLoss?.(
+      { ...parsed.data, by: formatRequester(principal, parsed.data.by) },
+      principal.kind === "person" ? principal.name : null,
+    )) ?? { refused: "this site is a witness: send the request to a data site with --via" };
+    return "refused" in reviewed ? send(reply, 409, { error: reviewed.refused }) : send(reply, 202, reviewed);
   });
 }
 
@@ -258,6 +281,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
   if (workflows !== undefined) {
     if (workflows.operations !== undefined) addOperationRoutes(app, workflows.operations, workflows.token);
     if (workflows.checkSite !== undefined) addSiteCheckRoute(app, workflows.checkSite);
+    addReviewRoute(app, workflows);
     app.post(AGENT_ROUTES.startWorkflow.path, async (request, reply) => {
       const parsed = workflowRequestSchema.safeParse(request.body);
       // Authorise first, so that an unauthorised client learns nothing from validation errors.

@@ -36,6 +36,7 @@ const authorsOf = (site: string) => ({
   quorum: `${site}/quorum`,
   workflows: `${site}/flows`,
   history: `${site}/past`,
+  reviews: `${site}/reviews`,
   password: `${site}/password`,
 });
 

@@ -15,7 +15,12 @@ const engineObserving = (replication: object) => ({
 });
 
 /** Follows a primary with data that an interrupted rewind has left, and lists what happens until the clone fails. */
-async function stepsOfFailedClone(mayHaveDivergentData: boolean, hasOtherRows = false, overrides = {}, failure = /the clone failed/): Promise<string[]> {
+async function stepsOfFailedClone(
+  mayHaveDivergentData: boolean,
+  hasOtherRows = false,
+  overrides = {},
+  failure = /the clone failed/,
+): Promise<string[]> {
   const steps: string[] = [];
   const { signal } = new AbortController();
   const replication = { inRecovery: false, epochs: [{ epoch: 2 }] };
@@ -208,7 +213,7 @@ async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomple
     state: () => ({
       site: "paris",
       member: { isLogIncomplete },
-      view: { epoch: { value: { epoch: 2, uncheckedVoters: { paris: 1 } } }, seals: {} },
+      view: { epoch: { value: { epoch: 2, acceptedLoss: null, uncheckedVoters: { paris: 1 } } }, seals: {} },
     }),
     divergentDirectory: tmpdir(),
     noteDivergence: async () => steps.push("notice"),

@@ -9,6 +9,7 @@ import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { MemberRequests } from "../member/requests.ts";
+import { reinitialiseCommand } from "./rejoin-decision.ts";
 
 export interface KeptDataOptions {
   readonly engine: Engine;
@@ -62,7 +63,9 @@ export function keptData(options: KeptDataOptions): KeptData {
     if (current === undefined || current.epoch <= lastEpoch()) return [];
     const opened =
       (await options.readOpenedEpochs()) ?? options.requests.notYet("the consensus store does not answer");
-    return [...opened, current].filter(({ epoch, acceptedLoss }) => epoch > lastEpoch() && acceptedLoss !== null);
+    return [...opened, current].filter(
+      ({ epoch, acceptedLoss }) => epoch > lastEpoch() && acceptedLoss !== null,
+    );
   }
 
   /** What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write. */
@@ -75,7 +78,7 @@ export function keptData(options: KeptDataOptions): KeptData {
       throw new OutlastError({
         code: "RESEED_REQUIRED",
         definite: true,
-        what: `its data may have commits that no other site has, and is not set aside while ${earlier} is kept too: remove that or move it elsewhere`,
+        what: `its data may have commits that no other site has, and is not set aside while ${earlier} is kept too: remove that, or run ${reinitialiseCommand(spec.name)} to keep both`,
         where: `site ${spec.name}`,
         next: `review ${earlier}, then remove it`,
       });
@@ -111,7 +114,8 @@ export function keptData(options: KeptDataOptions): KeptData {
       if (keepsData && mayHaveDivergentData) await noteDivergence();
       if (keepsData) return await options.setAside();
       if (await hasOtherRows()) return await setOtherRowsAside();
-      const mayBeUnique = !isPrefixOfPrimary && (await hasAnyData()) && (await missedLossyFailovers()).length > 0;
+      const mayBeUnique =
+        !isPrefixOfPrimary && (await hasAnyData()) && (await missedLossyFailovers()).length > 0;
       return mayBeUnique ? await setUniqueCommitsAside() : null;
     },
     async beforeRewind() {
@@ -121,7 +125,11 @@ export function keptData(options: KeptDataOptions): KeptData {
       const keepsUnlistedWrites = (await missedLossyFailovers()).some(
         ({ acceptedLoss }) => acceptedLoss !== null && acceptedLoss.by !== AUTOMATIC_REQUESTER,
       );
-      return { keepsData, keepsUnlistedWrites, ...((await hasOtherRows()) && { setAside: setOtherRowsAside }) };
+      return {
+        keepsData,
+        keepsUnlistedWrites,
+        ...((await hasOtherRows()) && { setAside: setOtherRowsAside }),
+      };
     },
   };
 }

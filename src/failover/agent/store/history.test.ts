@@ -55,6 +55,7 @@ test("an entry that arrives while another is being written is written too", asyn
   const recorder = startFailoverHistoryRecorder({
     site: "a",
     author: "a/past",
+    reviewAuthor: "a/reviews",
     storeClient: {
       ...members,
       swap: async (...request) => {
@@ -100,6 +101,7 @@ async function recordedEntry(fields: { epoch: number } & Partial<EpochRecord>) {
   const recorder = startFailoverHistoryRecorder({
     site: "a",
     author: "a/past",
+    reviewAuthor: "a/reviews",
     storeClient: { ...members, swap: (...request) => members.swap(...request).finally(() => stop.abort()) },
     decisions: {
       state: () => ({ view, member: { promotedEpoch: fields.epoch } }),

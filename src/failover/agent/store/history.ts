@@ -6,6 +6,7 @@ import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type {
   ApplicationStartRecord,
   EpochOpenedRecord,
+  LossReviewRecord,
   RejoinRecord,
 } from "../../state-machine/workflows/history-records.ts";
 import { newId } from "../../../platform/runtime/random.ts";
@@ -25,6 +26,7 @@ const TIMEOUT_MS = 2_000;
 const OPENED_PREFIX = "past/opened/";
 const REJOINED_PREFIX = "past/returned/";
 const STARTED_PREFIX = "past/started/";
+const REVIEWED_PREFIX = "past/reviewed/";
 
 const startedSchema = z.object({ epoch: z.int(), hasStarted: z.boolean() });
 const openedSchema = z.object({
@@ -47,6 +49,14 @@ const rejoinedSchema = z.object({
   what: z.string(),
 });
 
+const reviewedSchema = z.object({
+  epochs: z.array(z.int()),
+  at: z.string(),
+  by: z.string(),
+  person: z.string().nullable(),
+  reason: z.string(),
+});
+
 export interface FailoverHistoryStore {
   /** Returns null if the store did not respond. */
   read(signal: AbortSignal): Promise<{
@@ -54,11 +64,13 @@ export interface FailoverHistoryStore {
     readonly applicationStarts: readonly ApplicationStartRecord[];
     readonly rejoins: readonly RejoinRecord[];
     readonly forcedRecoveries: readonly ForcedRecovery[];
+    readonly reviews: readonly LossReviewRecord[];
   } | null>;
   /** Returns whether the entry is stored, by this call or an earlier one. Concurrent callers need different authors. */
   recordOpened(record: EpochOpenedRecord, signal: AbortSignal): Promise<boolean>;
   recordStart(record: ApplicationStartRecord, signal: AbortSignal): Promise<boolean>;
   recordRejoin(record: RejoinRecord, signal: AbortSignal): Promise<boolean>;
+  recordReview(record: LossReviewRecord, signal: AbortSignal): Promise<boolean>;
 }
 
 /** Zero-pads an epoch, so that keys sort in epoch order. */
@@ -118,10 +130,11 @@ export function openFailoverHistoryStore(
 
   return {
     async read(signal) {
-      const [epochEntries, rejoinEntries, recoveryEntries] = await Promise.all([
+      const [epochEntries, rejoinEntries, recoveryEntries, reviewEntries] = await Promise.all([
         entries(OPENED_PREFIX, signal),
         entries(REJOINED_PREFIX, signal),
         entries(FORCED_RECOVERIES_PREFIX, signal),
+        entries(REVIEWED_PREFIX, signal),
       ]);
       // Read last, or an epoch that has ended could seem to lack its record.
       const startEntries = epochEntries && (await entries(STARTED_PREFIX, signal));
@@ -129,7 +142,8 @@ export function openFailoverHistoryStore(
         startEntries === null ||
         epochEntries === null ||
         rejoinEntries === null ||
-        recoveryEntries === null
+        recoveryEntries === null ||
+        reviewEntries === null
       )
         return null;
       return {
@@ -137,12 +151,15 @@ export function openFailoverHistoryStore(
         applicationStarts: parseEntries(startedSchema, startEntries),
         rejoins: parseEntries(rejoinedSchema, rejoinEntries),
         forcedRecoveries: parseEntries(forcedRecoverySchema, recoveryEntries),
+        reviews: parseEntries(reviewedSchema, reviewEntries),
       };
     },
     recordOpened: (record, signal) => writeOnce(OPENED_PREFIX, sortableEpoch(record.epoch), record, signal),
     recordStart: (record, signal) => writeOnce(STARTED_PREFIX, sortableEpoch(record.epoch), record, signal),
     recordRejoin: (record, signal) =>
       writeOnce(REJOINED_PREFIX, `${sortableEpoch(record.epoch)}-${record.site}`, record, signal),
+    recordReview: (record, signal) =>
+      writeOnce(REVIEWED_PREFIX, record.epochs.map(sortableEpoch).join("-"), record, signal),
   };
 }
 
@@ -153,6 +170,8 @@ interface HistoryRecorderOptions {
   readonly site: string;
   readonly storeClient: StoreClient;
   readonly author: string;
+  /** A review is written while this recorder may be writing another entry. */
+  readonly reviewAuthor: string;
   readonly hasApplicationStarted?: ((epoch: number) => boolean) | undefined;
   readonly decisions: DecisionLoop;
   readonly clock: Clock;
@@ -164,6 +183,8 @@ export interface FailoverHistoryRecorder {
   readonly read: FailoverHistoryStore["read"];
   /** Records that the local member has rejoined as a standby. */
   recordRejoin(rejoin: Omit<RejoinRecord, "site" | "at">): void;
+  /** Returns whether the review is stored. */
+  recordReview(review: Omit<LossReviewRecord, "at">): Promise<boolean>;
   run(): Promise<void>;
 }
 
@@ -237,6 +258,11 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       }
       pendingRejoins = [...pendingRejoins, { site, at: clock.wall(), ...rejoin }];
     },
+    recordReview: (review) =>
+      openFailoverHistoryStore(storeClient, options.reviewAuthor).recordReview(
+        { ...review, at: clock.wall() },
+        signal,
+      ),
     async run() {
       while (!signal.aborted) {
         await writeStart();

@@ -47,7 +47,9 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { startWorkflowTracker, type WorkflowTracker } from "./tracker.ts";
 import { startWorkflowRequests } from "./requests.ts";
-import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
+import { lossReviewer } from "./review-loss.ts";
+import { allowedLossMs, type LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
+import { withLossReviews } from "../../state-machine/workflows/loss-review.ts";
 
 export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
   readonly engine: Engine;
@@ -78,7 +80,7 @@ export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" 
   readonly decisions: DecisionLoop;
   readonly storeClient: StoreClient;
   readonly author: string;
-  readonly historyRecorder: Pick<FailoverHistoryRecorder, "read">;
+  readonly historyRecorder: Pick<FailoverHistoryRecorder, "read" | "recordReview">;
   /** The engine does not support standbys. */
   readonly withoutStandbys: boolean;
   readonly token: string;
@@ -225,28 +227,30 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
   });
   const operations = startOperationRunner({ ...options, workflows: requests });
 
+  async function readHistory() {
+    const [history, workflows, routineOperations] = await Promise.all([
+      historyRecorder.read(signal),
+      workflowStore.all(signal),
+      operations.history(),
+    ]);
+    if (history === null || workflows === null || routineOperations === null) return null;
+    const failovers = failoverHistory({
+      ...history,
+      awaitsApplication: options.plan.policy.hasApplicationStarted !== undefined,
+      workflows: workflows.map(({ value }) => value),
+    });
+    const entries = [...failovers, ...routineOperations];
+    return withLossReviews(entries, history.reviews, allowedLossMs(options.objectives));
+  }
+
   return {
     tracker: startWorkflowTracker(workflowStore, decisions, signal),
     handlers: {
       ...requests,
       operations: operations.handlers,
       checkSite: createSiteCheck(options),
-      async history() {
-        const [history, workflows, routineOperations] = await Promise.all([
-          historyRecorder.read(signal),
-          workflowStore.all(signal),
-          operations.history(),
-        ]);
-        if (history === null || workflows === null || routineOperations === null) return null;
-        const failovers = failoverHistory({
-          ...history,
-          awaitsApplication: options.plan.policy.hasApplicationStarted !== undefined,
-          workflows: workflows.map(({ value }) => value),
-        });
-        return [...failovers, ...routineOperations].toSorted((a, b) =>
-          (a.at ?? "").localeCompare(b.at ?? ""),
-        );
-      },
+      history: readHistory,
+      reviewLoss: lossReviewer(readHistory, historyRecorder),
     },
     loss: lossMonitor.latest,
     async run() {

@@ -36,3 +36,14 @@ export interface RejoinRecord {
   readonly previousEpoch?: number | undefined;
   readonly what: string;
 }
+
+/** Written by the agent that receives `outlast review`. */
+export interface LossReviewRecord {
+  /** The epochs that began with the reviewed losses. Not empty. */
+  readonly epochs: readonly number[];
+  readonly at: string;
+  readonly by: string;
+  /** The name in the requester's certificate, if it has one. */
+  readonly person: string | null;
+  readonly reason: string;
+}

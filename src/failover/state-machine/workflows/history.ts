@@ -63,7 +63,8 @@ export interface FailoverHistoryRecords {
   readonly forcedRecoveries?: readonly ForcedRecovery[];
 }
 
-const NOTHING_LOST = { ms: 0, bytes: 0, words: "the new primary has every acknowledged write" };
+/** No log shows whether a session had turned off the wait, or a client had cancelled it. */
+const NOTHING_LOST = { ms: 0, bytes: 0, words: "none of the commits that a standby had confirmed" };
 
 const rejoinStep = ({ site, what }: RejoinRecord) => ({ step: "rejoin", what, by: site });
 

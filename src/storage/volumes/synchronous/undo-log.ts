@@ -3,7 +3,13 @@
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { type DiskFile, openDiskFile, readUnlessDamaged } from "../../../platform/runtime/files/disk-file.ts";
-import { removeTree, fileSize, listDirectory, makeDirectory, syncDirectory } from "../../../platform/runtime/files/files.ts";
+import {
+  removeTree,
+  fileSize,
+  listDirectory,
+  makeDirectory,
+  syncDirectory,
+} from "../../../platform/runtime/files/files.ts";
 import { bootId } from "../../../platform/runtime/process-identity.ts";
 import { RESYNC_CHUNK_BYTES } from "./digests.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";

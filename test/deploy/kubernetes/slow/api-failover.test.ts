@@ -34,14 +34,22 @@ async function kubectl(args: readonly string[], input?: object): Promise<string>
 /** The failovers that have been started in the pod, by the ID under which each runs at most once. */
 const started = new Map<string, readonly string[]>();
 let failoverResult = "";
+let isPrimaryServing = false;
 beforeEach(() => {
   started.clear();
+  isPrimaryServing = false;
   failoverResult = "exited 0\nparis: serving again";
 });
 
 const exec: KubernetesClient["exec"] = async (_target, [, , , , , id = "", mode, ...command]) => {
   const args = command.slice(command.indexOf("outlast") + 1);
-  const estimate = { state: STATE, expectedLoss: "the last 3 s", needsReason: true, needsLossAccepted: true };
+  const estimate = {
+    state: STATE,
+    expectedLoss: "the last 3 s",
+    needsReason: true,
+    needsLossAccepted: true,
+    needsDeposePrimary: isPrimaryServing,
+  };
   const printing = (stdout: string) => ({ stdout, stderr: "", failure: null });
   if (args.includes("--dry-run")) return printing(`exited 0\n${JSON.stringify(estimate, null, 2)}\n`);
   if (started.has(id)) return printing(failoverResult);
@@ -268,6 +276,17 @@ test("a request without a reason, or for another cluster, is refused", async () 
     await create(manifest(name, { ...FORCED, ...change }));
     await waitFor(name, "Failed WrongSite");
   }
+});
+
+test("kubectl outlast failover replaces a serving primary only with --depose-primary", async ({ signal }) => {
+  const plugin = await installPlugin(cluster, signal);
+  await using _operator = operator();
+  isPrimaryServing = true;
+  const runbook = "failover orders --allow-data-loss --reason fire";
+  await plugin(runbook, 4, /NOT_AGREED .*requires --depose-primary/s);
+  assert.equal(started.size, 0);
+  await plugin(`${runbook} --depose-primary`, 0, /paris is the primary of epoch 7/);
+  assert.ok([...started.values()][0]?.includes("--depose-primary"));
 });
 
 test("kubectl outlast failover needs the acknowledgements of a server, and says if a name is unverified", async ({

@@ -138,6 +138,17 @@ async function drill(agents: RigAgents): Promise<unknown> {
   });
   logProgress((await runCommand(outlastCommand("history", "-f", join(directory, "plan.yaml")))).stdout);
 
+  async function awaitsReview(): Promise<boolean> {
+    const status = ["status", "-f", join(directory, "plan.yaml"), "--timeout", "10000"];
+    const { code, stdout } = await runCommand(outlastCommand(...status));
+    return code === 1 && stdout.includes("DATA_LOSS_UNREVIEWED");
+  }
+  const review = {
+    wasAwaited: await awaitsReview(),
+    printed: (await ask(other, "review", "--reason", "orders entered again")).stdout,
+    isAwaited: await awaitsReview(),
+  };
+
   const countsNow = survivingIds();
   const switchover = await ask(primary, "switchover", "--to", primary);
   logProgress(`switchover: ${switchover.code} ${switchover.stdout} ${switchover.stderr}`);
@@ -147,7 +158,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     primary: again,
     lost: (await agents.missing(again, countsNow)).length,
   };
-  return { ...report, back, alike, past, switched };
+  return { ...report, back, alike, past, review, switched };
 }
 
 const main = () =>

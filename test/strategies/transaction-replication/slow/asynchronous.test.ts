@@ -26,6 +26,7 @@ interface RigReport {
   /** The epoch that the failover started. */
   readonly epoch: number;
   readonly past: readonly AgentHistoryEntry[];
+  readonly review: { readonly wasAwaited: boolean; readonly printed: string; readonly isAwaited: boolean };
   readonly switched: { readonly exit: number | null; readonly primary: string; readonly lost: number };
 }
 
@@ -78,6 +79,14 @@ for (const [allowedMs, name] of [
       assert.equal(refused.length, run.refusals.length === 0 ? 0 : 1);
       const by = allowedMs < 2_000 ? ["ada", "paris is under water"] : ["trigger: automatic", null];
       assert.deepEqual([failover?.by, failover?.why], by);
+    });
+
+    test("the status fails until a loss beyond the objective has been reviewed", () => {
+      const failover = run.past.find(({ kind, outcome }) => kind === "failover" && outcome === "done");
+      const lostAmount = failover?.reallyLost?.transactions ?? failover?.predictedLoss?.bytes ?? 0;
+      const isBeyond = allowedMs < 2_000 && lostAmount > 0;
+      assert.deepEqual([run.review.wasAwaited, run.review.isAwaited], [isBeyond, false]);
+      assert.match(run.review.printed, isBeyond ? /^recorded the review/ : /^no data loss awaits/);
     });
 
     test("a switchover back loses nothing", () => {

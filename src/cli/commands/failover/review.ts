@@ -1,0 +1,44 @@
+// `outlast review`: records that an operator has reviewed a data loss beyond the RPO objective.
+import type { Command } from "commander";
+import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
+import { lossReviewResponseSchema } from "../../../core/api/agent-workflows.ts";
+import { definiteError } from "../../../core/outcome.ts";
+import { submitToAnyAgent } from "../../../failover/client/call-agent.ts";
+import { interruptSignal } from "../../../platform/runtime/process.ts";
+import {
+  type AgentCommandOptions,
+  loadOperatedPlan,
+  openAgentSession,
+  workflowCommand,
+} from "../../agent-requests.ts";
+
+async function review(options: AgentCommandOptions): Promise<void> {
+  const { reason = "" } = options;
+  if (reason.trim() === "")
+    throw definiteError(
+      "REASON_MISSING",
+      2,
+      "a review requires --reason",
+      "outlast review",
+      "add --reason with what was done about the lost writes, which is recorded in the history",
+    );
+  const signal = interruptSignal();
+  const plan = await loadOperatedPlan(options);
+  const { agents, token, requester, print } = await openAgentSession(plan, options, signal);
+  const request = { token, payload: { ...requester, reason } };
+  const { epochs } = lossReviewResponseSchema.parse(
+    await submitToAnyAgent(agents, AGENT_ROUTES.reviewLoss.path, request, "WORKFLOW_REFUSED", signal),
+  );
+  print(
+    epochs.length === 0
+      ? "no data loss awaits a review; nothing was recorded"
+      : `recorded the review of the data loss of epoch ${epochs.join(", ")}`,
+  );
+}
+
+export function build(): Command {
+  return workflowCommand(
+    "review",
+    "Record that you have reviewed a data loss beyond the RPO objective, so that the status no longer fails; requires --reason",
+  ).action(review);
+}
