@@ -41,6 +41,7 @@ export const RUN_BY = {
       "Schedule a switchover",
       "Fail over manually",
       "Accept data loss",
+      "Review a data loss",
       "Fence a site",
       "Reinitialise a standby",
       "After restoring the consensus store",

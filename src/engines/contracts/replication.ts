@@ -229,6 +229,8 @@ export type ReplicationAction =
       readonly keepsData?: boolean;
       /** Like `keepsData`, but only if the engine cannot list all divergent writes. */
       readonly keepsUnlistedWrites?: boolean;
+      /** Receives the number of divergent transactions that were saved, even if the rewind is then refused. */
+      readonly onSaved?: (transactionCount: number) => void;
       /** Moves the data aside and says where. An engine that reseeds the member calls it first. */
       readonly setAside?: () => Promise<string>;
       readonly onProgress?: TransferProgress;

@@ -106,6 +106,7 @@ export async function rewindMariadb(
     onProgress,
     keepsData,
     keepsUnlistedWrites,
+    onSaved,
     setAside,
   }: Extract<ReplicationAction, { kind: "rewind" }>,
 ): Promise<Outcome<ActionProof>> {
@@ -178,6 +179,7 @@ export async function rewindMariadb(
     extracts,
   );
   if (saved.kind !== "done") return saved;
+  onSaved?.(reportable.length);
   const rawLogNote =
     extracts.length === 0 ? "" : `, and their binlog events to ${rawLogDirectory(divergentFile)}`;
   const savedSummary = `${divergence.value.remark === null ? "" : "of an unknown total, "}${reportable.length} divergent transactions saved to ${divergentFile}${rawLogNote}${divergence.value.remark === null ? "" : `. ${divergence.value.remark}`}`;

@@ -186,6 +186,7 @@ export async function rewindPostgresql(
     ),
   );
   if (saved.kind !== "done") return saved;
+  action.onSaved?.(divergent.length);
   // pg_rewind does nothing if the timeline IDs match, but the isolated start has written at least a checkpoint on that
   // timeline.
   if (timeline === sourceStatus.value.timeline)

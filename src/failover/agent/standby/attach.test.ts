@@ -182,7 +182,12 @@ test("a rejoin reports its previous epoch, and no count after a rewind or clone 
 });
 
 /** Attaches paris to a primary whose epoch 2 begins at position 10. Its rewind loses the data, as MariaDB's can. */
-async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomplete = false }) {
+async function stepsOfLateVoter({
+  flushed = 20,
+  attachedEpoch = 1,
+  isLogIncomplete = false,
+  savedCount = 0,
+}) {
   const { signal } = new AbortController();
   const steps: unknown[] = [];
   const epochs = [{ epoch: 1 }, { epoch: 2, begins: 10 }];
@@ -202,8 +207,15 @@ async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomple
       timeoutSignal: () => signal,
       awaitReplay: async () => local,
       perform: async () => ({ what: "cloned" }),
-      performUnless: async (_codes: unknown, { keepsData }: { keepsData?: boolean }) =>
-        keepsData === true ? { refused: "HISTORIES_ALIKE" } : { what: "done", divergentTransactionCount: 0 },
+      performUnless: async (
+        _codes: unknown,
+        { keepsData, onSaved }: { keepsData?: boolean; onSaved?: (count: number) => void },
+      ) => {
+        onSaved?.(savedCount);
+        return keepsData === true
+          ? { refused: "HISTORIES_ALIKE" }
+          : { what: "done", divergentTransactionCount: 0 };
+      },
     },
     rejoin: {
       failedRewind: () => null,
@@ -218,7 +230,8 @@ async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomple
     divergentDirectory: tmpdir(),
     noteDivergence: async () => steps.push("notice"),
     setAside: async () => steps.push("set aside"),
-    onFollows: ({ divergent }: { divergent: number | null }) => steps.push(divergent),
+    onFollows: ({ divergent, divergentMin }: { divergent: number | null; divergentMin?: number }) =>
+      steps.push(divergentMin ?? divergent),
     readOpenedEpochs: async () => [],
     clock: systemClock,
     signal,
@@ -230,6 +243,10 @@ async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomple
 test("an unchecked voter that returns with a longer log warns, and keeps its data", async () => {
   assert.deepEqual(await stepsOfLateVoter({}), ["notice", "set aside", null]);
   assert.deepEqual(await stepsOfLateVoter({ attachedEpoch: 2 }), [0], "it has been checked since");
+});
+
+test("the transactions that a refused rewind has saved are counted after the reseed", async () => {
+  assert.deepEqual(await stepsOfLateVoter({ savedCount: 3 }), ["notice", "set aside", 3]);
 });
 
 test("an unchecked voter's shorter log shows that nothing was lost, unless it may lack what it acknowledged", async () => {

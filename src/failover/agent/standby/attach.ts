@@ -83,6 +83,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   const kept = keptData(options);
   /** Outlives a clone that fails, so that the history names the old data. */
   let setAsideNote: string | null = null;
+  /** Outlives a rewind that is refused, so that the history counts the transactions that it has found. */
+  let savedTransactionCount = 0;
   let failedClones: ReturnType<StandbyAttacher["failedClones"]> = null;
 
   async function observeSource(source: Source): Promise<ReplicationView> {
@@ -122,6 +124,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       const tookMs = Math.round(clock.nowMs() - startedAtMs);
       const attached = { epoch, source: primary, how: method, what, tookMs, copiedBytes };
       rejoin.markResolved();
+      savedTransactionCount = 0;
       const isInconclusive =
         divergent === 0 &&
         (mayHaveDiscardedWrites || (kept.isUnchecked() && mayLackAcknowledgedWrites(options.state())));
@@ -182,7 +185,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         what,
         copiedBytes,
         divergentTransactionCount,
-        attached.divergentTransactionCountMin,
+        attached.divergentTransactionCountMin ?? savedTransactionCount,
       );
     } catch (cause) {
       if (cause instanceof OutlastError && cause.failure.code === "REPLICATION_STOPPED")
@@ -301,6 +304,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const divergentFile = join(options.divergentDirectory, name);
     const protection = await kept.beforeRewind();
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
+    const onSaved = (count: number): void => {
+      savedTransactionCount = Math.max(savedTransactionCount, count);
+    };
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
     const rewindResult = await runUntilObsolete(
@@ -310,7 +316,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         trackTransfer("rewind", source.name, (onProgress) =>
           requests.performUnless(
             ["HISTORIES_ALIKE", "WAL_REMOVED"],
-            { kind: "rewind", source, divergentFile, onProgress, ...protection },
+            { kind: "rewind", source, divergentFile, onProgress, onSaved, ...protection },
             CLONE_TIMEOUT_MS,
             cancel,
           ),

@@ -278,17 +278,6 @@ test("a request without a reason, or for another cluster, is refused", async () 
   }
 });
 
-test("kubectl outlast failover replaces a serving primary only with --depose-primary", async ({ signal }) => {
-  const plugin = await installPlugin(cluster, signal);
-  await using _operator = operator();
-  isPrimaryServing = true;
-  const runbook = "failover orders --allow-data-loss --reason fire";
-  await plugin(runbook, 4, /NOT_AGREED .*requires --depose-primary/s);
-  assert.equal(started.size, 0);
-  await plugin(`${runbook} --depose-primary`, 0, /paris is the primary of epoch 7/);
-  assert.ok([...started.values()][0]?.includes("--depose-primary"));
-});
-
 test("kubectl outlast failover needs the acknowledgements of a server, and says if a name is unverified", async ({
   signal,
 }) => {
@@ -316,4 +305,12 @@ test("kubectl outlast failover needs the acknowledgements of a server, and says 
     [...started.values()].map((args) => /--by=[^,]*, (.*? ada)/.exec(args.join(" "))?.[1]),
     ["confirmed by ada", "unverified user ada"],
   );
+
+  started.clear();
+  isPrimaryServing = true;
+  const runbook = "failover orders --allow-data-loss --reason fire";
+  await plugin(runbook, 4, /NOT_AGREED .*requires --depose-primary/s);
+  assert.equal(started.size, 0);
+  await plugin(`${runbook} --depose-primary`, 0, /paris is the primary of epoch 7/);
+  assert.ok([...started.values()][0]?.includes("--depose-primary"));
 });
