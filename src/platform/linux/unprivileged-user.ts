@@ -24,7 +24,8 @@ exec "$@"`;
  * as root's home.
  */
 const BECOME_OWNER = `folder=$1 && shift
-if [ "$(id -u)" = 0 ] && owner=$(stat -Lc %u "$folder" 2>/dev/null) && [ "$owner" != 0 ] && [ "$owner" != 65534 ] &&
+if [ "$(id -u)" = 0 ] && owner=$(stat -Lc %u "$folder" 2>/dev/null) && [ "$owner" != 0 ] &&
+  { [ "$owner" != 65534 ] || grep -qs '^ *0  *0  *4294967295$' /proc/self/uid_map; } &&
   entry=$(getent passwd "$owner")
 then IFS=: read -r _ _ _ group _ HOME _ <<END
 $entry

@@ -2,6 +2,7 @@
 // processes.
 import { stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { isInitialUserNamespace } from "../../linux/real-root.ts";
 
 export interface FileOwner {
   readonly uid: number;
@@ -21,10 +22,8 @@ export const engineOwnedDirectory = (dataDirectory: string): string => join(data
 export const enginePasswordFile = (dataDirectory: string): string =>
   join(dirname(dataDirectory), "engine.password");
 
-/**
- * The overflow uid, which a user namespace shows for unmapped owners. Outside one it is `nobody`, who owns no files.
- */
-const UNKNOWN_USER = 65_534;
+/** The user and group `nobody`, to which NFS maps root. In a user namespace, this id stands for every unmapped owner. */
+const NOBODY = 65_534;
 
 /**
  * If this process is root and the directory belongs to another user, returns that user; otherwise null. In an ordinary
@@ -34,7 +33,9 @@ export async function foreignOwner(directory: string): Promise<FileOwner | null>
   if (process.getuid?.() !== 0) return null;
   try {
     const { uid, gid } = await stat(directory);
-    return uid === 0 || uid === UNKNOWN_USER ? null : { uid, gid };
+    // With root_squash, root cannot give a file to any other group.
+    if (uid === NOBODY) return isInitialUserNamespace() ? { uid, gid: NOBODY } : null;
+    return uid === 0 ? null : { uid, gid };
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw cause;

@@ -290,6 +290,19 @@ test("root gives the copy to the user postgres if that user can reach it", async
   await rig.stop("owned");
 });
 
+test("root restores into a directory of nobody, to whom NFS maps root, as that user", async (t) => {
+  const reachable =
+    isRealRoot() &&
+    (await runCommand(["runuser", "-u", "nobody", "--", "test", "-x", rig.programs["postgres"] ?? ""]))
+      .code === 0;
+  if (!reachable) return t.skip("as root, where nobody can run PostgreSQL");
+  await chmod(rig.path(""), 0o755);
+  await runCommandOk(["install", "-d", "-m", "700", "-o", "nobody", rig.path("squashed")]);
+  await startAsPrinted(await rig.restore("live", "squashed"));
+  assert.equal((await runCommandOk(["find", rig.path("squashed"), "!", "-user", "nobody"])).stdout, "");
+  await rig.stop("squashed");
+});
+
 test("a replacement names the library, the locale and the indexes that would fail on this host, and a copy only warns", async () => {
   await rig.create("foreign", 6319);
   await rig.start("foreign");

@@ -6,7 +6,7 @@
 import { join, resolve } from "node:path";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
 import { canListen } from "../../../../platform/runtime/can-listen.ts";
-import { runCommandOk } from "../../../../platform/runtime/process.ts";
+import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
 import { createServerDirectory } from "../../../shared/temporary-server.ts";
 import { AUTO_CONF } from "../../config/restore-overrides.ts";
@@ -49,10 +49,12 @@ async function postmasterFailure(
   { directory, signal }: RestoreTask,
 ): Promise<string | null> {
   await using scratch = await createServerDirectory(directory);
-  await runCommandOk(
+  const prepared = await runCommand(
     asUnprivilegedUser(["sh", "-c", PREPARE, "sh", directory, scratch.path, AUTO_CONF], directory),
     { signal },
   );
+  if (prepared.code !== 0)
+    return `the server's user cannot read the restored files: ${prepared.stderr.trim()}`;
   await using server = await startTemporaryPostgresql([postgres, "-D", directory], {
     directory: scratch.path,
     ownerOf: directory,
