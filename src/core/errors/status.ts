@@ -40,6 +40,20 @@ export const STATUS_ERRORS = {
     remedy:
       "Give each its own --workload, and remove the wrong one's backups with `outlast backup expire --cluster ID`.",
   },
+  BACKUP_SLOT_RELEASED: {
+    exitCodes: [],
+    meaning:
+      "The WAL archiver's replication slot no longer retains WAL, because it held more than the disk had free or exceeded `max_slot_wal_keep_size`. Points in time between the end of the archive and the next base backup may not be restorable.",
+    remedy:
+      "Start the backup scheduler, or read its log. It creates the slot again, and takes a base backup if WAL is missing. If you no longer take backups, drop the slot `outlast_backup`.",
+  },
+  BACKUP_UNTRUSTED: {
+    exitCodes: [1, 5],
+    meaning:
+      "A restore depends on a backup that may give wrong data: an incremental backup from PostgreSQL before 17.12 or 18.7, or a pgBackRest backup with page checksum errors. Either no earlier backup reaches the target through the WAL archive, or `--backup` selected this one by its ID.",
+    remedy:
+      "Take a new full backup. If you must restore from the untrusted one, run `pg_amcheck` and check the data before you rely on it.",
+  },
   APPLICATION_NOT_PROTECTED: {
     exitCodes: [],
     meaning: "A condition of an ApplicationBackup is not true, or its status is out of date.",

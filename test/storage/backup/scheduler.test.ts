@@ -7,6 +7,10 @@ import { latestBackupReach } from "../../../src/storage/backup/catalogue/catalog
 import type { BackupScheduleRules } from "../../../src/storage/backup/scheduler/due-work.ts";
 import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresql/backup/driver.ts";
 import type { BackupRepository } from "../../../src/engines/backup/repository-contract.ts";
+import {
+  IS_ARCHIVER_SLOT_RELEASED_SQL,
+  releaseBackupSlotSql,
+} from "../../../src/engines/postgresql/backup/slot-limit.ts";
 import { holdsSpool } from "../../../src/engines/backup/work-directory.ts";
 import { walSegmentName } from "../../../src/engines/postgresql/backup/wal/segments.ts";
 import { fileSize } from "../../../src/platform/runtime/files/files.ts";
@@ -173,22 +177,26 @@ test("a prune that failed is repeated, although the expired records are gone", a
   await until("the prune is repeated", 60_000, () => prunes === 2);
 });
 
-test("exactly one new base backup follows a lost slot", async () => {
-  await using archive = await rig.archive();
-  const primary = await rig.primary();
-  {
+for (const loss of ["PostgreSQL has invalidated", "the agent has released"])
+  test(`exactly one new base backup follows a slot that ${loss}`, async () => {
+    await using archive = await rig.archive();
+    const primary = await rig.primary();
+    {
+      await using _runner = run(archive, primary);
+      await until("there is a base backup", 60_000, () => countOf("whole") === 1);
+      await moreBatches(2);
+    }
+    if (loss === "the agent has released")
+      await primary.sql(...releaseBackupSlotSql("outlast_backup").split(";"));
+    else await primary.set("max_slot_wal_keep_size", "1MB");
+    await recycleSegments(primary, 6);
+    await primary.set("max_slot_wal_keep_size", "1GB");
     await using _runner = run(archive, primary);
-    await until("there is a base backup", 60_000, () => countOf("whole") === 1);
-    await moreBatches(2);
-  }
-  await primary.set("max_slot_wal_keep_size", "1MB");
-  await recycleSegments(primary, 6);
-  await primary.set("max_slot_wal_keep_size", "1GB");
-  await using _runner = run(archive, primary);
-  await until("there is a new base backup", 60_000, () => countOf("whole") === 2);
-  await moreBatches(4);
-  assert.equal(rig.messages.filter((line) => line.startsWith("taking a base backup")).length, 2);
-});
+    await until("there is a new base backup", 60_000, () => countOf("whole") === 2);
+    await moreBatches(4);
+    assert.equal(rig.messages.filter((line) => line.startsWith("taking a base backup")).length, 2);
+    assert.equal(await primary.sql(`select (${IS_ARCHIVER_SLOT_RELEASED_SQL})::text`), "false");
+  });
 
 test("one base backup of an idle standby satisfies the schedule, and still does after its promotion", async () => {
   await using archive = await rig.archive();

@@ -6,7 +6,7 @@ import { newId } from "../../../platform/runtime/random.ts";
 import { formatLsn } from "../../backup/timeline-branch.ts";
 import { explainToolError } from "../../backup/tool-errors.ts";
 import { REPLICATION_ERRORS } from "./archiver/replication-protocol.ts";
-import { ARCHIVER_LOCK_SLOT, ARCHIVER_SLOT } from "./slot-names.ts";
+import { ARCHIVER_LOCK_SLOT, ARCHIVER_SLOT, BASE_BACKUP_SLOT_PREFIX } from "./slot-names.ts";
 import { querySourceRow, hasSqlState, type PostgresqlBackupSource } from "./source.ts";
 
 /** The server ends the session of an archiver that has been silent for this long, so that another one can take over. */
@@ -63,7 +63,7 @@ export async function lockArchiving(source: PostgresqlBackupSource): Promise<Asy
 
 const USABLE = `slot_name = '${ARCHIVER_SLOT}' and restart_lsn is not null and wal_status is distinct from 'lost'`;
 
-/** Creates the slot, or replaces one that was invalidated. Returns the LSN from which it retains WAL. */
+/** Creates the slot, or replaces one that was invalidated or released (slot-limit.ts). Returns the LSN from which it retains WAL. */
 export async function ensureArchiverSlot(
   source: PostgresqlBackupSource,
   progress: (line: string) => void,
@@ -75,7 +75,7 @@ export async function ensureArchiverSlot(
     `select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '${ARCHIVER_SLOT}'`,
   );
   if (dropped.length > 0)
-    progress(`the replication slot ${ARCHIVER_SLOT} was invalidated and is created again`);
+    progress(`the replication slot ${ARCHIVER_SLOT} was invalidated or released, and is created again`);
   const create = `select lsn::text from pg_create_physical_replication_slot('${ARCHIVER_SLOT}', true)`;
   const { lsn } = await querySourceRow<{ lsn: string }>(source, create).catch((cause: unknown) => {
     throw explainSlotError(cause, source);
@@ -97,7 +97,7 @@ export async function retainWalForBackup(
   source: PostgresqlBackupSource,
   progress: (line: string) => void,
 ): Promise<AsyncDisposable> {
-  const slot = `outlast_base_backup_${newId().slice(0, 8)}`;
+  const slot = `${BASE_BACKUP_SLOT_PREFIX}${newId().slice(0, 8)}`;
   try {
     await source.query(`select pg_create_physical_replication_slot('${slot}', true, true)`);
   } catch (cause) {

@@ -3,6 +3,7 @@
 import type pg from "pg";
 import { type Failure, OutlastError, orThrow } from "../../../core/outcome.ts";
 import type { BaseBackupTask } from "../../backup/contract.ts";
+import { AGENT_ROLE, OUTLAST_DATABASE } from "../layout.ts";
 import { classifyPostgresqlTargetError } from "../target/errors.ts";
 import { destroyPostgresqlClient, postgresqlDialer } from "../target/connect.ts";
 import { POSTGRESQL_PORT } from "../target/keywords.ts";
@@ -24,7 +25,7 @@ export interface SourceServerFacts {
   readonly startedAt: string;
   /** wal_segment_size, in bytes. */
   readonly segmentBytes: number;
-  /** max_slot_wal_keep_size is unlimited, so an unused slot retains WAL until the disk is full. */
+  /** max_slot_wal_keep_size is unlimited and no agent limits the slot (slot-limit.ts), so an unused slot retains WAL until the disk is full. */
   readonly keepsWithoutEnd: boolean;
   /** summarize_wal is on, so incremental backups are possible. */
   readonly summarizes: boolean;
@@ -58,7 +59,8 @@ const FACTS = `select (select system_identifier::text from pg_control_system()) 
   (select rolname from pg_roles where oid = 10) as admin,
   extract(epoch from pg_postmaster_start_time())::text as "startedAt",
   (select setting::int from pg_settings where name = 'wal_segment_size') as "segmentBytes",
-  current_setting('max_slot_wal_keep_size') = '-1' as "keepsWithoutEnd",
+  current_setting('max_slot_wal_keep_size') = '-1' and not exists (select from pg_stat_activity
+    where usename = '${AGENT_ROLE}' and usename <> session_user and datname = '${OUTLAST_DATABASE}') as "keepsWithoutEnd",
   current_setting('data_checksums') = 'on' as checksums,
   coalesce(current_setting('summarize_wal', true) = 'on', false) as summarizes,
   (select coalesce(json_agg(json_build_object('oid', oid::text, 'location', pg_tablespace_location(oid))), '[]')

@@ -23,6 +23,8 @@ import type {
   EngineInstallation,
 } from "../../contracts/engine.ts";
 import { keepsFormerUpstream } from "../adoption/record.ts";
+import { backupSlotsAbove, releaseBackupSlotSql } from "../backup/slot-limit.ts";
+import { walFreeBytes } from "../replication/catch-up-slot.ts";
 import { postgresqlPeerOptions, startAgentRolePool } from "../connection/agent-pool.ts";
 import { postmasterPid } from "../data/control-data.ts";
 import { serverErrorOf, type PostgresqlServerError } from "../connection/errors.ts";
@@ -147,6 +149,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     }
     const facts = serverFacts.parse(JSON.parse(String(reply.value[0]?.["facts"])));
     lastFacts = facts;
+    await releaseLargeBackupSlots(facts, connection, signal);
     // Another test write would wait too, and each would keep a connection.
     if (write && facts.isWriteProbeWaiting) return { kind: "slow" };
     await databases?.list(connection, signal);
@@ -173,6 +176,21 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
       processes: facts.processes,
       walHolders: walHoldersOf(facts),
     };
+  }
+
+  /**
+   * A slot uses at most half of the space that it found. Releasing one that is within wal_keep_size would free nothing. After a failure,
+   * the next examination tries again, and WAL_RETAINED or DISK_LOW names the slot meanwhile.
+   */
+  async function releaseLargeBackupSlots(
+    { slots, walKeepBytes }: ServerFacts,
+    connection: PostgresqlPool,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const candidates = backupSlotsAbove(slots, walKeepBytes);
+    if (candidates.length === 0) return;
+    for (const { name } of backupSlotsAbove(candidates, await walFreeBytes(member)))
+      await connection.query({ text: releaseBackupSlotSql(name) }, signal);
   }
 
   async function accessProblems(primary: string, peerRules: readonly AccessRule[]): Promise<SiteProblem[]> {

@@ -8,6 +8,8 @@ import {
   warningProblem,
 } from "../../../core/failover/site-problem.ts";
 import type { WalHolder } from "../../contracts/engine.ts";
+import { ARCHIVER_SLOT_RELEASED, IS_ARCHIVER_SLOT_RELEASED_SQL } from "../backup/slot-limit.ts";
+import { ARCHIVER_SLOT } from "../backup/slot-names.ts";
 import { AGENT_ROLE, OUTLAST_DATABASE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { CATCH_UP_SLOT } from "../replication/catch-up-slot.ts";
@@ -46,6 +48,7 @@ export const SERVER_FACTS_SQL = `WITH written AS MATERIALIZED (SELECT * FROM pg_
   'isDraining', coalesce(current_setting('${DRAINING_SETTING}', true) = 'on', false),
   'slots', (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'active', active,
       'bytes', (${WAL_END} - restart_lsn)::bigint)), '[]') FROM pg_replication_slots WHERE restart_lsn IS NOT NULL),
+  'isArchiverSlotReleased', ${IS_ARCHIVER_SLOT_RELEASED_SQL},
   'foreignStandbys', ARRAY(SELECT DISTINCT application_name || ' (role ' || coalesce(usename, 'dropped') || ')' FROM pg_stat_replication
     WHERE NOT pg_is_in_recovery() AND sync_state <> 'async' AND usename IS DISTINCT FROM '${AGENT_ROLE}'),
   'weakSubscriptions', CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> ''
@@ -83,6 +86,7 @@ export const serverFacts = z.object({
   accessRules,
   isDraining: z.boolean(),
   slots: z.array(z.object({ name: z.string(), active: z.boolean(), bytes: z.number().nullable() })),
+  isArchiverSlotReleased: z.boolean(),
   /** Other replication clients whose application_name is that of a synchronous standby. */
   foreignStandbys: z.array(z.string()),
   /** On a primary whose other commits wait for a standby. */
@@ -104,6 +108,8 @@ export const serverFacts = z.object({
 export type ServerFacts = z.infer<typeof serverFacts>;
 
 function slotRemedy(name: string): string {
+  if (name === ARCHIVER_SLOT)
+    return "start the backup scheduler or read its log (Outlast releases this slot if it retains more than the disk has free)";
   if (name.startsWith(DIVERGENCE_SLOT))
     return "bring the missing standby back (Outlast drops this slot by itself at 1 GB)";
   if (name.startsWith(CATCH_UP_SLOT))
@@ -208,6 +214,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
         `start the slot's consumer, or run SELECT pg_drop_replication_slot(${postgresqlLiteral(name)}) on this standby`,
       ),
     );
+  if (facts.isArchiverSlotReleased) problems.push(ARCHIVER_SLOT_RELEASED);
   return [...problems, ...walProblems(facts)];
 }
 

@@ -20,7 +20,7 @@ const IS_STREAMING = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 's
 
 /** The archiver advances its slot without holding it, so only its lock shows that it still reads from this server. */
 const isAbandonedSql = (termEnd: number): string =>
-  `coalesce(confirmed_flush_lsn, restart_lsn, CASE WHEN wal_status = 'lost' THEN '0/0'::pg_lsn END) <= '${bytesToLsn(termEnd)}'
+  `coalesce(confirmed_flush_lsn, restart_lsn, CASE WHEN wal_status = 'lost' OR slot_name = '${ARCHIVER_SLOT}' THEN '0/0'::pg_lsn END) <= '${bytesToLsn(termEnd)}'
   AND NOT ${slotFlagSql("synced")} AND (slot_name <> '${ARCHIVER_SLOT}'
     OR NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '${ARCHIVER_LOCK_SLOT}'))`;
 

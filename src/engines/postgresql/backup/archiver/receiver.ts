@@ -75,7 +75,7 @@ export async function startWalReceiver(
       // A batch reports the cause only once the repository works again.
       if (cause instanceof OutlastError && cause.failure.code === "BACKUP_SPOOL_FAILED")
         progress(
-          `warning: ${cause.failure.code} ${cause.failure.what} (${directory}). Until the spool is archived, WAL accumulates on the server ${source.facts.keepsWithoutEnd ? "and can fill its disk, because max_slot_wal_keep_size is unlimited" : "up to max_slot_wal_keep_size"}`,
+          `warning: ${cause.failure.code} ${cause.failure.what} (${directory}). Until the spool is archived, WAL accumulates on the server ${source.facts.keepsWithoutEnd ? "and can fill its disk, because max_slot_wal_keep_size is unlimited" : "up to max_slot_wal_keep_size, or until its agent releases the slot"}`,
         );
     },
   );
