@@ -36,11 +36,13 @@ const crossChecked = seeds.slice(0, count("pgbackrest"));
 const pgbackrest =
   crossChecked.length === 0
     ? null
-    : await providePgbackrest({
-        cacheDirectory: defaultCacheDirectory(),
-        signal: AbortSignal.timeout(240_000),
-        progress: printLine,
-      });
+    : (
+        await providePgbackrest({
+          cacheDirectory: defaultCacheDirectory(),
+          signal: AbortSignal.timeout(240_000),
+          progress: printLine,
+        })
+      ).program;
 await using rig = await openHistoryRig(values.postgresql);
 const results: HistoryResult[] = [];
 const queue = seeds.values();

@@ -38,7 +38,7 @@ const { values } = parseArgs({
 const signal = interruptSignal();
 const wanted = { cacheDirectory: defaultCacheDirectory(), signal, progress: printLine };
 const restic = await provideRestic({ ...wanted, mayBuild: true, releases: resticReleases() });
-const pgbackrestProgram = await providePgbackrest(wanted);
+const pgbackrestProgram = (await providePgbackrest(wanted)).program;
 const { programs } = orThrow(await provisionPostgresql("15", signal, wanted));
 const program = (name: string) => (programs["postgres"] ?? "").replace(/postgres$/, name);
 

@@ -171,6 +171,8 @@ export interface BackupRecord {
    * The location of the file manifest, on which an incremental backup can be based. Null or absent if there is none.
    */
   readonly manifest?: string | null;
+  /** Base backup of another tool, which found pages with checksum errors while taking it. Never stored. */
+  readonly hasPageErrors?: true;
   /** The branch that `to` lies on. Absent for engines without timelines, and in records that earlier releases wrote. */
   readonly branch?: TimelineHistory | null;
   /** A digest of the WAL just before `to`. It shows whether a server is on this branch or on another with the same history. */

@@ -2,6 +2,7 @@
 import type { BackupRecord, TimelineHistory } from "../../core/backup.ts";
 import { formatBranch, lastTimeline, branchesSharedUntil } from "./timeline-branch.ts";
 import { timestampToMicros } from "./timestamp.ts";
+import { distrustOf } from "./untrusted-backups.ts";
 
 /** What one base backup reaches on the last timeline of one branch. */
 export interface BackupCoverage {
@@ -12,6 +13,8 @@ export interface BackupCoverage {
   readonly until: string;
   /** Where the contiguous log ends. */
   readonly untilLsn: number;
+  /** Why the backup may restore wrong data. Absent if it is trusted. */
+  readonly distrust?: string;
 }
 
 /** Engines without timelines have one branch for each cluster. */
@@ -156,8 +159,38 @@ function coveragesOfCluster(records: readonly BackupRecord[]): BackupCoverage[] 
         });
     }
   }
-  return coverages;
+  const distrusts = new Map(backups.map((backup) => [backup, distrustOf(backup, backups)]));
+  return coverages.map((coverage) => {
+    const distrust = distrusts.get(coverage.backup) ?? null;
+    return distrust === null ? coverage : { ...coverage, distrust };
+  });
 }
+
+/**
+ * For an untrusted backup, the newest trusted one from which archived WAL leads through everything that it covers. Null if the backup is
+ * trusted or has no such substitute. `coverages` are sorted newest first.
+ */
+export function trustedSubstitute(
+  { backup, branch, untilLsn, distrust }: BackupCoverage,
+  coverages: readonly BackupCoverage[],
+): BackupCoverage | null {
+  if (distrust === undefined) return null;
+  return (
+    coverages.find(
+      (each) =>
+        each.distrust === undefined &&
+        each.backup.workload === backup.workload &&
+        each.backup.cluster === backup.cluster &&
+        each.backup.to < backup.to &&
+        each.untilLsn >= untilLsn &&
+        formatBranch(each.branch) === formatBranch(branch),
+    ) ?? null
+  );
+}
+
+/** Omits the untrusted backups that no recovery target depends on. */
+export const withoutSubstituted = <C extends BackupCoverage>(coverages: readonly C[]): C[] =>
+  coverages.filter((coverage) => trustedSubstitute(coverage, coverages) === null);
 
 /** The name that `--timeline` takes: the number, followed by a digest of the branch if the cluster has several timelines of that number. */
 export function timelineName(branch: TimelineHistory, branches: readonly TimelineHistory[]): string {

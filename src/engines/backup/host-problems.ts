@@ -5,6 +5,7 @@ import type { RestoreTask } from "./contract.ts";
 
 const DATA_PROBLEMS = new Set<ErrorCode>([
   "BACKUP_COMPLETENESS_UNKNOWN",
+  "BACKUP_UNTRUSTED",
   "BINLOG_HAS_STATEMENTS",
   "GENERATED_VALUES_DIFFER",
 ]);

@@ -91,12 +91,13 @@ test("an unreachable target is refused with the restorable range", () => {
 });
 
 test("the full backup of a retained incremental backup is kept, and an incremental backup without one is unusable", () => {
+  const trusted = { version: "18.7", branch: [{ timeline: 1, from: 0, tag: "" }] };
   const [complete, first, second] = [
-    record("whole", 0, 10),
-    record("whole", 20, 30, { on: "whole-0-10", brought: 1 }),
-    record("whole", 40, 50, { on: "whole-0-10", brought: 1 }),
+    record("whole", 0, 10, trusted),
+    record("whole", 20, 30, { ...trusted, on: "whole-0-10", brought: 1 }),
+    record("whole", 40, 50, { ...trusted, on: "whole-0-10", brought: 1 }),
   ] as const;
-  const logs = [record("log", 5, 35), record("log", 35, 60)];
+  const logs = [record("log", 5, 35, trusted), record("log", 35, 60, trusted)];
   const expired = outdatedRecords([complete, first, second, ...logs], { last: 1, days: 0 }, T0 + 3_600_000);
   assert.deepEqual(
     expired.map(({ id }) => id),

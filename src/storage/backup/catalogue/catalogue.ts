@@ -10,6 +10,8 @@ import {
   hasTimelines,
   laterTimestamp,
   timelineName,
+  trustedSubstitute,
+  withoutSubstituted,
 } from "../../../engines/backup/coverage.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { batchesToTarget, type RestoreChoice } from "../../../engines/backup/restore-choice.ts";
@@ -90,7 +92,7 @@ export function backupReaches(records: readonly BackupRecord[]): BackupReach[] {
 
 /** The base backup that leads to the latest restorable point; null if there is none. */
 export function latestBackupReach(records: readonly BackupRecord[]): BackupReach | null {
-  const allCoverages = backupReaches(records);
+  const allCoverages = withoutSubstituted(backupReaches(records));
   return allCoverages.length === 0 ? null : allCoverages.reduce(furthest);
 }
 
@@ -201,12 +203,34 @@ function refuseAmbiguousBranch(
     : null;
 }
 
-/** Chooses the newest base backup that leads to the target, which leaves the least to replay. */
+/**
+ * Chooses the newest trusted base backup that leads to the target, which leaves the least to replay. An untrusted one is chosen only if no
+ * other leads there, or if the user selects it by its id.
+ */
 export function chooseBackup(
   records: readonly BackupRecord[],
   target: RequestedTarget,
 ): RestoreChoice | RefusedTarget {
   const allCoverages = backupCoverages(records);
+  const choice = chooseNewestBackup(records, allCoverages, target);
+  if ("refused" in choice) return choice;
+  const { backup, branch = [], logs, to, lsn } = choice;
+  if (backup.id === (target.kind === "named" ? target.name : target.backup)) return choice;
+  const coverage = allCoverages.find(
+    (each) => each.backup === backup && formatBranch(each.branch) === formatBranch(branch),
+  );
+  const substitute = coverage === undefined ? null : trustedSubstitute(coverage, allCoverages);
+  if (substitute === null) return choice;
+  const point =
+    logs.length === 0 ? { to: backup.at, lsn: backup.to - 1 } : { to, ...(lsn !== undefined && { lsn }) };
+  return { ...choice, ...choiceOf(records, substitute, point) };
+}
+
+function chooseNewestBackup(
+  records: readonly BackupRecord[],
+  allCoverages: readonly BackupCoverage[],
+  target: RequestedTarget,
+): RestoreChoice | RefusedTarget {
   const selected = selectCoverages(
     allCoverages,
     target.kind === "named" ? { ...target, backup: target.name } : target,

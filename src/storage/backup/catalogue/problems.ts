@@ -2,7 +2,7 @@
 import { type BackupRecord, UNLISTED_TABLES } from "../../../core/backup.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
 import { chooseEndOfCoverage, latestBackupReach } from "./catalogue.ts";
-import { branchResolver } from "../../../engines/backup/coverage.ts";
+import { type BackupCoverage, branchResolver } from "../../../engines/backup/coverage.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import { zoneChecksum } from "../../../engines/mariadb/backup/system-time-zone.ts";
@@ -65,13 +65,16 @@ export const lastRestoreTest = (records: readonly BackupRecord[]): BackupRecord 
     .toSorted((a, b) => timestampToMicros(a.at) - timestampToMicros(b.at))
     .at(-1);
 
-/** Considers only the tests of the given backups. */
+/** Considers only the tests of the given backups. A test of an untrusted backup proves nothing. */
 export const lastPassedRestoreTest = (
   records: readonly BackupRecord[],
-  backups: readonly { readonly backup: BackupRecord }[],
+  backups: readonly Pick<BackupCoverage, "backup" | "distrust">[],
 ): BackupRecord | undefined =>
   lastRestoreTest(
-    records.filter(({ failed, of }) => failed == null && backups.some(({ backup }) => backup.id === of)),
+    records.filter(
+      ({ failed, of }) =>
+        failed == null && backups.some(({ backup, distrust }) => backup.id === of && distrust === undefined),
+    ),
   );
 
 /** Reports a problem if the workload's last restore test failed. */

@@ -3,7 +3,7 @@ import type { BackupRecord, RetentionPolicy } from "../../../core/backup.ts";
 import { formatBranch, branchesSharedUntil } from "../../../engines/backup/timeline-branch.ts";
 import { latestBackupReach } from "./catalogue.ts";
 import { clusterLifespans, succeedsCluster } from "./clusters.ts";
-import { groupByCluster } from "../../../engines/backup/coverage.ts";
+import { backupCoverages, groupByCluster, trustedSubstitute } from "../../../engines/backup/coverage.ts";
 import { lastRestoreTest } from "./problems.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
@@ -69,6 +69,11 @@ function outdatedOfCluster(
   // After a restore to an earlier point, the newest backup lies on an abandoned timeline and an older one leads to the present.
   const latest = latestBackupReach(records);
   if (latest !== null) kept.add(latest.backup);
+  const coverages = backupCoverages(records);
+  for (const coverage of coverages) {
+    const substitute = kept.has(coverage.backup) ? trustedSubstitute(coverage, coverages) : null;
+    if (substitute !== null) kept.add(substitute.backup);
+  }
   const isNeeded = neededBy([...kept]);
   const bases = new Set([...kept].map(({ on = null }) => on));
   for (const backup of backups) if (bases.has(backup.id)) kept.add(backup); // Kept for its incrementals only, without its log.

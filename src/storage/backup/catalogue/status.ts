@@ -6,12 +6,14 @@ import {
   type Problem,
   problemFromFailure,
   problemLines,
+  unverified,
   warning,
   worstFirst,
   withJsonProblems,
 } from "../../../core/problem.ts";
 import { nextCronRunMs } from "../../../platform/runtime/cron.ts";
-import { backupReaches } from "./catalogue.ts";
+import { backupCoverages, withoutSubstituted } from "../../../engines/backup/coverage.ts";
+import { backupReaches, latestBackupReach } from "./catalogue.ts";
 import { currentClusters } from "./clusters.ts";
 import {
   failedRestoreTestProblems,
@@ -121,6 +123,28 @@ function sharedNames(records: readonly BackupRecord[]): Problem[] {
   });
 }
 
+/** Reports the untrusted backups that a restore cannot avoid. A new backup helps the latest point, but no earlier one. */
+function untrustedBackupProblems(records: readonly BackupRecord[]): Problem[] {
+  const needed = withoutSubstituted(backupCoverages(records)).find(({ distrust }) => distrust !== undefined);
+  if (needed === undefined) return [];
+  const latest = latestBackupReach(records);
+  if (latest?.distrust !== undefined)
+    return [
+      unverified(
+        "BACKUP_UNTRUSTED",
+        `the latest point can be restored only from backup ${latest.backup.id}, which ${latest.distrust}`,
+        "take a new full backup; 'outlast backup now' does so",
+      ),
+    ];
+  return [
+    warning(
+      "BACKUP_UNTRUSTED",
+      `some earlier points can be restored only from untrusted backups, such as ${needed.backup.id}, which ${needed.distrust}`,
+      "check the data if you restore such a point; 'outlast backup list' marks these backups until they expire",
+    ),
+  ];
+}
+
 export const recordedDamageProblems = (records: readonly BackupRecord[]): Problem[] =>
   records
     .filter(({ failed }) => failed === VERIFY_FAILED)
@@ -147,7 +171,9 @@ export function backupStatus(
       null,
     );
   const latest = newest(coverages.map(({ until }) => until));
-  const verifiedAt = newest(coverages.flatMap(({ provenAt: at }) => at ?? []));
+  const verifiedAt = newest(
+    coverages.flatMap(({ provenAt: at, distrust }) => (distrust === undefined ? (at ?? []) : [])),
+  );
   const testedAt = lastPassedRestoreTest(records, coverages)?.at ?? null;
   const ageMs = latest === null ? null : nowMs - Date.parse(latest);
   const { proof: testSpec } = rules;
@@ -189,6 +215,7 @@ export function backupStatus(
     ...(ageMs !== null && ageMs <= recoveryPointMs && rules.isScheduleAssumed !== true
       ? overdueBaseBackupProblems(records, rules.schedule, nowMs)
       : []),
+    ...untrustedBackupProblems(records),
     ...recordedDamageProblems(records),
     ...sharedNames(records),
     ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS

@@ -114,6 +114,7 @@ async function backupRecord(reader: ClusterReader, backup: ExternalBackup): Prom
     at: microsToTimestamp(atUs),
     since: microsToTimestamp(lastUs === null ? (timestamp.stop + 1) * 1e6 : atUs),
     bytes: backup.info.size,
+    ...(backup.error === true && { hasPageErrors: true }),
     tookMs: (timestamp.stop - timestamp.start) * 1_000,
   };
 }

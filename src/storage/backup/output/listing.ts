@@ -18,7 +18,7 @@ export const describeIncrement = ({ on = null, brought }: BackupRecord): string[
   on === null ? [] : [`incremental: ${formatBackupSize(brought ?? 0)} changed since ${on}`];
 
 /** One backup can lead to several timelines with gaps between them, so its line promises no period: those follow below. */
-const backupLine = ({ backup, provenAt: verifiedAt }: BackupReach): string =>
+const backupLine = ({ backup, provenAt: verifiedAt, distrust }: BackupReach): string =>
   [
     backup.id,
     backup.workload,
@@ -27,6 +27,7 @@ const backupLine = ({ backup, provenAt: verifiedAt }: BackupReach): string =>
     verifiedAt === null ? "never restored" : `restored ${verifiedAt}`,
     ...(backup.name === null ? [] : [backup.name]),
     ...describeIncrement(backup),
+    ...(distrust === undefined ? [] : [`untrusted: it ${distrust}`]),
   ].join("  ");
 
 function periodLine({ timeline, branch, since, until, sinceLsn, untilLsn }: RestorablePeriod): string {
@@ -90,11 +91,12 @@ export function formatBackupList(records: readonly BackupRecord[]): string[] {
 export function backupListJson(records: readonly BackupRecord[]): object {
   const periods = restorablePeriods(records);
   const items = backupReaches(records).map(
-    ({ backup, until, provenAt: verifiedAt, provenMs: restoreMs }) => ({
+    ({ backup, until, provenAt: verifiedAt, provenMs: restoreMs, distrust }) => ({
       ...backup,
       until,
       provenAt: verifiedAt,
       provenMs: restoreMs,
+      ...(distrust !== undefined && { untrusted: distrust }),
     }),
   );
   return {

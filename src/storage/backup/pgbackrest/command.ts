@@ -1,12 +1,16 @@
 // Runs pgbackrest for one stanza, with the user's own configuration and PGBACKREST_* variables. No command here writes to a repository.
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { definiteError, type OutlastError, orThrow } from "../../../core/outcome.ts";
+import { compareVersions } from "../../../core/text/version-number.ts";
+import { readToolVersion } from "../../../platform/linux/tool-versions.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 
 export interface PgbackrestStanza {
   readonly program: string;
+  /** The program's version; null if it reports none. */
+  readonly version: string | null;
   readonly stanza: string;
   /** Caches the decompression tools. */
   readonly cacheDirectory: string;
@@ -29,6 +33,17 @@ const OUTPUT_MAX_BYTES = 400 * 2 ** 20;
 const LOGGING = ["--log-level-console=off", "--log-level-stderr=warn", "--log-level-file=off"];
 const INTO_FILE = `file=$1 && shift && umask 077 && exec "$@" >"$file"`;
 
+/** Turns off the refusals of newer releases. Older ones reject these options. */
+function versionOptions(version: string | null, command: ReadingCommand): string[] {
+  const isAtLeast = (minimum: string) => version !== null && compareVersions(version, minimum) >= 0;
+  return [
+    // The refusal keeps root's files out of a repository, to which nothing is written here.
+    ...(isAtLeast("2.59") ? ["--allow-root"] : []),
+    // A backup with corrupt pages is chosen only as a last resort, and its restore reports BACKUP_UNTRUSTED.
+    ...(isAtLeast("2.60") && command === "restore" ? ["--no-checksum-page-error"] : []),
+  ];
+}
+
 export const pgbackrestFailure = (
   stanza: string,
   code: ErrorCode,
@@ -38,11 +53,18 @@ export const pgbackrestFailure = (
 
 /** Returns the standard output, unless it goes to the file `into`. Throws PGBACKREST_FAILED. */
 export async function runPgbackrest(
-  { program, stanza, env }: PgbackrestStanza,
+  { program, version, stanza, env }: PgbackrestStanza,
   [command, ...options]: readonly [ReadingCommand, ...string[]],
   { signal, into }: { readonly signal: AbortSignal; readonly into?: string },
 ): Promise<string> {
-  const argv = [program, `--stanza=${stanza}`, ...LOGGING, command, ...options];
+  const argv = [
+    program,
+    `--stanza=${stanza}`,
+    ...LOGGING,
+    ...versionOptions(version, command),
+    command,
+    ...options,
+  ];
   const { code, stdout, stderr } = await runCommand(
     withParentDeathSignal(into === undefined ? argv : ["sh", "-c", INTO_FILE, "sh", into, ...argv]),
     {
@@ -74,9 +96,15 @@ interface PgbackrestProvisioning {
   readonly progress: (line: string) => void;
 }
 
-/** Returns its path. Throws TOOLS_MISSING. */
-export async function providePgbackrest(options: PgbackrestProvisioning): Promise<string> {
+/** Throws TOOLS_MISSING. */
+export async function providePgbackrest(
+  options: PgbackrestProvisioning,
+): Promise<Pick<PgbackrestStanza, "program" | "version">> {
   const { cacheDirectory, signal, progress } = options;
   const { paths } = orThrow(await provideSystemTools(["pgbackrest"], cacheDirectory, signal, progress));
-  return paths["pgbackrest"] ?? "pgbackrest";
+  const reading = await readToolVersion("pgbackrest", { signal, paths });
+  return {
+    program: paths["pgbackrest"] ?? "pgbackrest",
+    version: reading.kind === "found" ? reading.version : null,
+  };
 }

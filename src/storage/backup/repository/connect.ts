@@ -22,7 +22,7 @@ async function connectExternalRepository(
   const context = { ...driverEnvironment(), signal, progress: printProgress };
   if (location.kind === "barman")
     return openExternalRepository(await openBarmanArchive(location, context, stateDirectory()));
-  const stanza = { ...context, program: await providePgbackrest(context), stanza: location.address };
+  const stanza = { ...context, ...(await providePgbackrest(context)), stanza: location.address };
   return openExternalRepository(pgbackrestArchive(stanza, stateDirectory()));
 }
 

@@ -15,6 +15,7 @@ import {
 import {
   type BackupCoverage,
   backupCoverages,
+  withoutSubstituted,
   fullTimelineName,
   hasTimelines,
 } from "../../../engines/backup/coverage.ts";
@@ -180,8 +181,10 @@ function coveragesToSearch({ records, selector = {} }: LastGoodPointTask): Backu
     (selector.backup === undefined || backup === latest.backup) &&
     backup.to <= branchesSharedUntil(branch, latest.branch) &&
     branchesSharedUntil(branch, latest.branch.slice(0, branch.length)) === Number.POSITIVE_INFINITY;
-  return [...Map.groupBy(coverages.filter(isInPast), ({ backup }) => backup).values()].map((ofBackup) =>
-    ofBackup.reduce((best, each) => (each.branch.length > best.branch.length ? each : best)),
+  return withoutSubstituted(
+    [...Map.groupBy(coverages.filter(isInPast), ({ backup }) => backup).values()].map((ofBackup) =>
+      ofBackup.reduce((best, each) => (each.branch.length > best.branch.length ? each : best)),
+    ),
   );
 }
 

@@ -107,6 +107,7 @@ export function dueBackupWork(
       holds: takenMs > nowMs + CLOCK_SKEW_MS,
       backupReason: "the last backup is dated in the future, so a clock was changed",
     },
+    { holds: latest.distrust !== undefined, backupReason: `the last backup ${latest.distrust}` },
     { holds: hasArchiveGap, backupReason: "the archive has a gap after the last backup" },
     {
       holds:

@@ -1,4 +1,5 @@
-// Tests incremental backups, which need PostgreSQL 17 or later with WAL summaries.
+// Tests incremental backups, which need WAL summaries and PostgreSQL 17.12, 18.7 or later. The servers may be older, so
+// they report a version that the test sets.
 import assert from "node:assert/strict";
 import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -26,6 +27,7 @@ import { POSTGRESQL_PASSWORD, startPostgresqlServer } from "../../targets/server
 import { createQuickRepository } from "../../../storage/backup/quick-repository.ts";
 
 const QUERIES = [{ database: "shop", text: "select count(*) || ':' || max(id) from orders" }];
+const FIRST_RELIABLE = { 17: 12, 18: 7 };
 
 for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
   test(`PostgreSQL ${series}: an incremental backup is restored together with its full backup`, {
@@ -44,7 +46,13 @@ for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
     await createQuickRepository(repository.location, join(root, "password"));
     const installed = orThrow(await engineWithFetched(series).provision(String(series), signal));
     const host = `127.${NET}.${series}.1`;
-    await using server = await startPostgresqlServer(host, 5432, ["summarize_wal=on"], {}, installed);
+    await using server = await startPostgresqlServer(
+      host,
+      5432,
+      ["summarize_wal=on", "wal_keep_size=1GB"],
+      {},
+      installed,
+    );
     await server.sql(`create role backup login replication password '${POSTGRESQL_PASSWORD}'`);
     // Every backup includes some WAL. In a small database that share is so large that a full backup would be taken.
     await server.sql(
@@ -60,10 +68,18 @@ for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
       signal,
       progress: (line: string) => void messages.push(line),
     };
+    await server.sql("alter role backup set search_path = public, pg_catalog");
+    const reportMinorVersion = (minor: number) =>
+      server.sql(
+        `create or replace function public.current_setting(name text) returns text language sql return
+        case name when 'server_version_num' then '${series * 10_000 + minor}' else pg_catalog.current_setting(name) end`,
+        "postgres",
+      );
+    const url = parseTargetUrl(`postgres://backup:${secret}@${host}:5432/postgres?sslmode=disable`);
     const take = () =>
       driver.takeBackup({
         ...surroundings,
-        url: parseTargetUrl(`postgres://backup:${secret}@${host}:5432/postgres?sslmode=disable`),
+        url,
         workload: "shop",
         id: newBackupId(clock.wall()),
         name: null,
@@ -77,7 +93,13 @@ for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
       return answers;
     };
 
+    await reportMinorVersion(FIRST_RELIABLE[series] - 1);
+    const beforeUpdate = await take();
+    assert.equal(beforeUpdate.manifest ?? null, null, "no backup can be based on it");
+    assert.match(messages.join("\n"), /taking a full backup, because incremental backups/);
+    await reportMinorVersion(FIRST_RELIABLE[series]);
     const complete = await take();
+    await repository.drop([beforeUpdate.id], false, signal);
     await server.sql("insert into orders select generate_series(2, 5000)", "shop");
     await server.sql("create table more as select generate_series(1, 1000) as id", "shop");
     const changes = await take();
@@ -98,6 +120,37 @@ for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
     await repository.drop(outdated, true, signal);
     await repository.check("100%", signal);
     assert.deepEqual(await restored(later.id), ["10:10"]);
+
+    // As Outlast 0.1.0 recorded the incremental backups of an older release.
+    const storeRecord: typeof repository.storeRecord = (record) =>
+      repository.storeRecord({ ...record, version: `${series}.1` }, signal);
+    const restoreNamed = async (name: string) => {
+      const choice = chooseBackup(await repository.records("shop", signal), { kind: "named", name });
+      assert.ok("backup" in choice, JSON.stringify(choice));
+      const directory = await makeDirectory(await mkdtemp(join(root, "back-")));
+      const { answers, problems = [] } = await driver.restore({
+        ...surroundings,
+        choice,
+        directory,
+        queries: QUERIES,
+      });
+      await removeTree(directory);
+      return [choice.backup.id, ...answers, ...problems.map(({ code, severity }) => `${code} ${severity}`)];
+    };
+    if (series === 18) {
+      const task = { ...surroundings, url, workload: "shop", directory: join(root, "spool") };
+      await server.sql("delete from orders where id > 7", "shop");
+      const old = { repository: { ...repository, storeRecord }, id: newBackupId(clock.wall()), name: "old" };
+      const untrusted = await driver.takeBackup({ ...task, ...old });
+      assert.equal(untrusted.on, complete.id);
+      await server.sql("delete from orders where id > 3", "shop");
+      assert.deepEqual(await restoreNamed("old"), [untrusted.id, "7:7", "BACKUP_UNTRUSTED unknown"]);
+      const archiver = await driver.startArchiver(task);
+      assert.ok(archiver !== "taken");
+      await using _archiver = archiver;
+      await archiver.archiveBatch(newBackupId(clock.wall()), 0);
+      assert.deepEqual(await restoreNamed("old"), [later.id, "7:7"], "the newest trusted backup and WAL");
+    }
 
     const summaries = join(server.data, "pg_wal", "summaries");
     for (const name of await readdir(summaries)) await rm(join(summaries, name));

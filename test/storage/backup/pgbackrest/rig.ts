@@ -20,7 +20,7 @@ export type PgbackrestRig = Awaited<ReturnType<typeof startPgbackrestRig>>;
 export async function startPgbackrestRig(signal: AbortSignal, settings: (root: string) => string) {
   const root = await mkdtemp(join(tmpdir(), "outlast-pgbackrest-"));
   const wanted = { cacheDirectory: defaultCacheDirectory(), signal, progress: () => undefined };
-  const program = await providePgbackrest(wanted);
+  const { program } = await providePgbackrest(wanted);
   const { programs } = orThrow(await provisionPostgresql(null, signal, wanted));
   const bin = (programs["postgres"] ?? "").replace(/postgres$/, "");
   const [data, config] = [join(root, "data"), join(root, "pgbackrest.conf")];

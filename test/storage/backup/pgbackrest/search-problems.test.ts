@@ -36,7 +36,7 @@ test("a search reports a file that its backup has lost, and nothing if the backu
     signal,
     progress: () => undefined,
   };
-  const stanza = { ...context, program: await providePgbackrest(context), stanza: "shop" };
+  const stanza = { ...context, ...(await providePgbackrest(context)), stanza: "shop" };
   const intact = openExternalRepository(pgbackrestArchive(stanza, join(rig.root, "state")));
   async function problemsWithout(lostFiles: readonly string[]) {
     const files = intact.postgresql;

@@ -13,6 +13,7 @@ import { microsToTimestamp } from "../../../backup/timestamp.ts";
 import { otherClusterWarning } from "../../../backup/coverage.ts";
 import { explainToolError, type KnownToolError } from "../../../backup/tool-errors.ts";
 import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
+import { hasReliableIncrementals } from "../../../backup/untrusted-backups.ts";
 import type { BaseBackupTask } from "../../../backup/contract.ts";
 import { combinedBackupBytes, chooseIncrementalBase } from "./incremental.ts";
 import { storeConfigFiles } from "./config-files.ts";
@@ -64,11 +65,18 @@ export async function takePostgresqlBackup(task: BaseBackupTask): Promise<Backup
   const { version, tablespaces, summarizes, checksums } = source.facts;
   if (!checksums) progress(WITHOUT_CHECKSUMS);
   const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
+  const isReliable = hasReliableIncrementals(version);
+  if (summarizes && !isReliable)
+    progress(
+      `taking a full backup, because incremental backups of PostgreSQL ${version} can omit changed blocks. They resume after an update to 17.12, 18.7 or later`,
+    );
   const supportsIncremental =
-    summarizes && tablespaces.length === 0 && programs["pg_combinebackup"] !== undefined;
+    summarizes && isReliable && tablespaces.length === 0 && programs["pg_combinebackup"] !== undefined;
   const config = await storeConfigFiles({ ...task, url: source.url });
   const backupTask = { ...task, source, branch, config, programs, extractsManifest: supportsIncremental };
-  await using incrementalBase = supportsIncremental ? await openIncrementalBase(task, source.facts) : null;
+  await using incrementalBase = supportsIncremental
+    ? await openIncrementalBase(task, source.facts, branch)
+    : null;
   if (incrementalBase !== null)
     try {
       progress(`taking an incremental backup based on ${incrementalBase.record.id}`);
@@ -274,10 +282,15 @@ interface IncrementalBase extends AsyncDisposable {
 async function openIncrementalBase(
   task: BaseBackupTask,
   facts: SourceServerFacts,
+  branch: TimelineHistory,
 ): Promise<IncrementalBase | null> {
   const { repository, workload, cacheDirectory, signal } = task;
   const nowMs = Date.parse(clock.wall());
-  const record = chooseIncrementalBase(await repository.records(workload, signal), { ...facts, nowMs });
+  const record = chooseIncrementalBase(await repository.records(workload, signal), {
+    ...facts,
+    branch,
+    nowMs,
+  });
   if (record === null) return null;
   const parent = await makeDirectory(join(cacheDirectory, "snapshots"));
   const directory = await mkdtemp(join(parent, "manifest-"));

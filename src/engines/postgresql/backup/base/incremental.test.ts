@@ -6,8 +6,9 @@ import { combinedBackupBytes, chooseIncrementalBase } from "./incremental.ts";
 
 const DAY_MS = 86_400_000;
 const takenMs = Date.parse(EXAMPLE_BACKUP_RECORD.at);
-const present = { cluster: EXAMPLE_BACKUP_RECORD.cluster, version: "17.4", nowMs: takenMs + DAY_MS };
-const complete = { ...EXAMPLE_BACKUP_RECORD, id: "complete", version: "17.2", manifest: "m" };
+const branch = [{ timeline: 1, from: 0, tag: "" }];
+const present = { cluster: EXAMPLE_BACKUP_RECORD.cluster, version: "17.13", branch, nowMs: takenMs + DAY_MS };
+const complete = { ...EXAMPLE_BACKUP_RECORD, id: "complete", version: "17.12", branch, manifest: "m" };
 const changes = { ...complete, id: "changes", manifest: null, on: "complete", brought: 100 };
 const later = (record: typeof EXAMPLE_BACKUP_RECORD, days: number) => ({
   ...record,
@@ -25,7 +26,8 @@ test("a full backup is due if the last one is unusable as a base, or an incremen
     "a newer complete one has none": [complete, later({ ...EXAMPLE_BACKUP_RECORD, id: "staged" }, 0.5)],
     "the repository is damaged": [complete, { ...complete, kind: "proof" as const, failed: VERIFY_FAILED }],
     "of another database": [{ ...complete, cluster: "8" }],
-    "of another series": [{ ...complete, version: "18.1" }],
+    "of another series": [{ ...complete, version: "18.7" }],
+    "from a release that can omit changed blocks": [{ ...complete, version: "17.11" }],
     "of a time to come": [later(complete, 2)],
     "too much has changed": [complete, later({ ...changes, brought: 251 }, 0.5)],
   };
@@ -36,6 +38,12 @@ test("a full backup is due if the last one is unusable as a base, or an incremen
     null,
     "too old",
   );
+});
+
+test("a full backup is a base only if it ends before the server's timeline forked from it", () => {
+  const forkedAt = (from: number) => ({ ...present, branch: [...branch, { timeline: 2, from, tag: "" }] });
+  assert.equal(chooseIncrementalBase([complete], forkedAt(complete.to))?.id, "complete");
+  assert.equal(chooseIncrementalBase([complete], forkedAt(complete.to - 1)), null);
 });
 
 test("an incremental backup reports the size of the combined database", () => {

@@ -1,8 +1,9 @@
-// Plans incremental backups (PostgreSQL 17 and later, with summarize_wal on). Each is based directly on a full backup,
+// Plans incremental backups (PostgreSQL 17.12, 18.7 and later, with summarize_wal on). Each is based directly on a full backup,
 // so a restore needs at most two backups, and losing an incremental backup affects no other. Pure.
 import * as z from "zod";
-import type { BackupRecord } from "../../../../core/backup.ts";
+import type { BackupRecord, TimelineHistory } from "../../../../core/backup.ts";
 import { VERIFY_FAILED } from "../../../backup/repository-contract.ts";
+import { hasReliableIncrementals, liesOnBranch } from "../../../backup/untrusted-backups.ts";
 
 /** Once this fraction of a full backup has changed, restoring both is slow enough that a new full backup is due. */
 const CHANGED_RATIO_MAX = 0.25;
@@ -14,6 +15,7 @@ const AGE_MAX_MS = 7 * 86_400_000;
 interface CurrentServer {
   readonly cluster: string;
   readonly version: string;
+  readonly branch: TimelineHistory;
   readonly nowMs: number;
 }
 
@@ -22,7 +24,7 @@ const seriesOf = (version: string): string => version.split(".")[0] ?? version;
 /** Returns the full backup on which the next backup can be based; null if the next one must be a full backup. */
 export function chooseIncrementalBase(
   records: readonly BackupRecord[],
-  { cluster, version, nowMs }: CurrentServer,
+  { cluster, version, branch, nowMs }: CurrentServer,
 ): BackupRecord | null {
   // It is not known which backups the damage affects.
   if (records.some(({ failed }) => failed === VERIFY_FAILED)) return null;
@@ -33,6 +35,8 @@ export function chooseIncrementalBase(
   // base.
   const fullBackup = clusterBackups.find(({ on = null }) => on === null);
   if (fullBackup === undefined || (fullBackup.manifest ?? null) === null) return null;
+  if (![version, fullBackup.version].every(hasReliableIncrementals)) return null;
+  if (!liesOnBranch(fullBackup, branch)) return null;
   const ageMs = nowMs - Date.parse(fullBackup.at);
   if (seriesOf(fullBackup.version) !== seriesOf(version) || ageMs < 0 || ageMs > AGE_MAX_MS) return null;
   const lastIncremental = clusterBackups.find(({ on = null }) => on === fullBackup.id);

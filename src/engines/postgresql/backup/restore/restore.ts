@@ -16,6 +16,7 @@ import {
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
 import { readBackupCatalogue } from "../../../backup/read-catalogue.ts";
 import { withSeverityForUse } from "../../../backup/host-problems.ts";
+import { untrustedRestoreProblems } from "../../../backup/untrusted-backups.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
 import { deliverPostgresqlRestore } from "../delivery/deliver.ts";
@@ -132,6 +133,9 @@ async function recover(task: RestoreTask, delivers: boolean): Promise<RestoreRes
   const resumedState = resumableSteps.inPlaceState();
   if (resumedState?.stage === "replaying" && !(await canResumeReplay(directory, resumedState.to, choice.to)))
     await resumableSteps.startOver(`its replay cannot continue to ${choice.to ?? "the end of the backup"}`);
+  const { backup } = choice;
+  const records = backup.on == null ? [] : await readBackupCatalogue(task, backup.workload);
+  const untrusted = untrustedRestoreProblems(backup, records);
   const { serverSpec, replay } = await prepareRecovery(task);
   const copiedMs = clock.nowMs() - startMs;
   progress(
@@ -144,7 +148,10 @@ async function recover(task: RestoreTask, delivers: boolean): Promise<RestoreRes
   const delivered = delivers
     ? await deliverPostgresqlRestore(task, serverSpec.programs)
     : { start: null, problems: [] };
-  const problems = withSeverityForUse([...(delivered.problems ?? []), ...(recovered.problems ?? [])], task);
+  const problems = withSeverityForUse(
+    [...untrusted, ...(delivered.problems ?? []), ...(recovered.problems ?? [])],
+    task,
+  );
   return { ...recovered, ...delivered, problems, copiedMs, replayedMs: clock.nowMs() - startMs - copiedMs };
 }
 
