@@ -252,6 +252,12 @@ spec:
                       enum:
                         - ledger
                         - yours
+                    expendable:
+                      type: array
+                      description: "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown. Default: none."
+                      items:
+                        type: string
+                        pattern: ^(?:role|database|subscription|table) .+$
                     heartbeat:
                       type: string
                       description: "The Raft heartbeat interval in whole milliseconds. Only for etcd with the `distributed` strategy. Default: derived from the links."

@@ -107,6 +107,7 @@ function documentOf(plan: Plan) {
         ...(workload.version === null ? {} : { version: workload.version }),
         replicas: workload.replicas,
         ...(workload.databases === undefined ? {} : { databases: workload.databases }),
+        ...(workload.expendable === undefined ? {} : { expendable: [...workload.expendable] }),
         ...(workload.heartbeatMs === null ? {} : { heartbeat: formatDurationMs(workload.heartbeatMs) }),
         ...(workload.electionTimeoutMs === null
           ? {}

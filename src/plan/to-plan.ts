@@ -199,6 +199,7 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
       replicas: workload.replicas ?? spec.sites.filter(({ witness }) => !witness).length,
       // Clients connect directly to a program, as they do to user databases.
       ...(workload.databases === "yours" || workload.engine === "program" ? { databases: "yours" } : {}),
+      ...(workload.expendable === undefined ? {} : { expendable: workload.expendable }),
       heartbeatMs: workload.heartbeat === undefined ? null : ms(workload.heartbeat),
       electionTimeoutMs: workload.electionTimeout === undefined ? null : ms(workload.electionTimeout),
       ...(workload.program === undefined ? {} : { program: toProgram(workload.program) }),

@@ -11,6 +11,10 @@ import {
   siteResponse,
 } from "../../test/failover/status/example-responses.ts";
 import type { SiteResponse } from "../failover/status/site-response.ts";
+import { problemsExitCode } from "../core/problem.ts";
+import { bypassProblems } from "../failover/agent/lease/bypassed-commits.ts";
+import { unprotectedProblems } from "../failover/agent/lease/unprotected-writes.ts";
+import { workloadProblems } from "../failover/status/problems.ts";
 import { statusLines } from "../failover/status/status-lines.ts";
 import { aggregateStatus } from "./status.ts";
 
@@ -102,4 +106,37 @@ test("the RPO is never rounded down", () => {
 
 test("the RPO of a consensus cluster is unknown if no agent answers", () => {
   assert.match(rpoLine(exampleEtcdPlan(), ...EXAMPLE_SITES.map(silentResponse)) ?? "", /now: unknown/);
+});
+
+test("unprotected writes make the RPO and the health unknown, and the remedy has the plan's line", () => {
+  const unprotected = ["role app", "table shop.public.carts"];
+  const readiness = { ageMs: 0, problems: unprotectedProblems(unprotected, ["role reports"]) };
+  const responses = EXAMPLE_SITES.map((name) =>
+    siteResponse(name, { ...withEpochRecord({ unprotected }), ...(name === "paris" ? { readiness } : {}) }),
+  );
+  const status = aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-11-22T10:00:00.000Z" });
+  const problems = workloadProblems(status);
+  assert.deepEqual([status.rpo.ms, status.asPromised, problemsExitCode(problems)], [null, null, 5]);
+  assert.deepEqual(
+    problems.map(({ code }) => code),
+    ["RPO_UNKNOWN"],
+  );
+  assert.ok(
+    problems[0]?.remedy.endsWith('expendable: ["role reports", "role app", "table shop.public.carts"]'),
+  );
+});
+
+test("commits that may be on no standby make the RPO and the health unknown", () => {
+  const problems = bypassProblems({
+    epoch: 1,
+    primary: "paris",
+    standbys: [],
+    acknowledgements: 1,
+    bypassed: true,
+  });
+  const responses = EXAMPLE_SITES.map((name) =>
+    siteResponse(name, name === "paris" ? { readiness: { ageMs: 0, problems } } : {}),
+  );
+  const status = aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-11-22T10:00:00.000Z" });
+  assert.deepEqual([status.rpo.ms, status.asPromised], [null, null]);
 });

@@ -452,17 +452,21 @@ test("corrupt pages are reported with a remedy, which for a primary begins with 
     answer.status.value.member.observed.value.damaged = ["shop"];
     return answer;
   };
-  const [paris, , london] = joined(
+  const { sites, asPromised } = joined(
     examplePostgresPlan(),
     damaged("paris"),
     siteResponse("frankfurt"),
     damaged("london"),
-  ).sites;
+  );
+  const [paris, , london] = sites.map(({ problems }) =>
+    problems.map(({ cause, remedy }) => `${cause}: ${remedy}`).join(),
+  );
   assert.match(
-    paris?.remark ?? "",
+    paris ?? "",
     /corrupt page on disk in shop: run 'outlast switchover', then 'outlast reinitialise paris/,
   );
-  assert.match(london?.remark ?? "", /corrupt page on disk in shop: run 'outlast reinitialise london/);
+  assert.match(london ?? "", /corrupt page on disk in shop: run 'outlast reinitialise london/);
+  assert.equal(asPromised, null);
 });
 
 test("without the primary, the RPO is unknown if a synchronous standby has restarted and not caught up", () => {

@@ -56,7 +56,7 @@ export async function startTestCluster(
   engine: Engine,
   installed: EngineInstallation,
   addresses: readonly string[],
-  more: Pick<MemberSpec, "hasUserDatabases" | "passwordFile"> = {},
+  more: Pick<MemberSpec, "hasUserDatabases" | "passwordFile" | "expendable"> = {},
 ): Promise<TestCluster> {
   const root = await mkdtemp(join(tmpdir(), "outlast-engine-"));
   const named = addresses.map((address, at) => ({ name: `site${at + 1}`, address }));

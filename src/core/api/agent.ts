@@ -143,6 +143,8 @@ export const agentStatusSchema = z.object({
           holder: z.string().nullable(),
           standbys: z.array(z.string()),
           acknowledgements: z.int(),
+          /** The writes that replication does not protect, and that the primary's plan does not list as expendable. */
+          unprotected: z.array(z.string()).readonly().optional(),
           paused: z.boolean(),
         })
         .nullable(),

@@ -56,7 +56,7 @@ export const ENGINES_CHECKS_ERRORS = {
     remedy: "Synchronise both clocks with NTP, for example with chrony or systemd-timesyncd.",
   },
   COMMITTED_UNACKNOWLEDGED: {
-    exitCodes: [],
+    exitCodes: [5],
     meaning:
       "A MariaDB primary has reported commits as successful without a standby's acknowledgement (Rpl_semi_sync_master_no_tx has risen, or a replica that Outlast does not manage has acknowledged them). A failover could lose them.",
     remedy:
@@ -181,9 +181,26 @@ export const ENGINES_CHECKS_ERRORS = {
   SYNCHRONOUS_COMMIT_WEAKENED: {
     exitCodes: [],
     meaning:
-      "A role, database or subscription overrides synchronous_commit, so its commits do not wait for a standby and could be lost in a failover.",
+      "A role or database of the sample ledger overrides synchronous_commit, so its commits do not wait for a standby and could be lost in a failover.",
+    remedy: "Remove the override with ALTER ROLE or ALTER DATABASE … RESET synchronous_commit.",
+  },
+  UNLOGGED_TABLE_HAS_ROWS: {
+    exitCodes: [4],
+    meaning:
+      "A switchover or an adoption would empty an unlogged table that has rows and that the plan does not list as expendable.",
+    remedy: "Run ALTER TABLE … SET LOGGED, or list the table in spec.workload.expendable.",
+  },
+  PAGE_CORRUPT: {
+    exitCodes: [5],
+    meaning: "A page of a database has failed its checksum at this site. Queries that read it fail.",
+    remedy: "If the site is the primary, switch over. Then reinitialise the site.",
+  },
+  RPO_UNKNOWN: {
+    exitCodes: [5],
+    meaning:
+      "A failover may lose acknowledged writes: a role, database or subscription overrides synchronous_commit, or a table is unlogged or non-transactional.",
     remedy:
-      "Remove the override with ALTER ROLE or ALTER DATABASE … RESET synchronous_commit, or run ALTER SUBSCRIPTION … SET (synchronous_commit = on).",
+      "Remove the override and reconnect its sessions, or convert the table. To accept the loss, add the line that the message prints to spec.workload.",
   },
   SYNCHRONOUS_NAMES_FOREIGN: {
     exitCodes: [],

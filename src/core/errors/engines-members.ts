@@ -28,7 +28,7 @@ export const ENGINES_MEMBERS_ERRORS = {
     remedy: "Correct the directory's permissions, or set OUTLAST_CACHE to a writable directory.",
   },
   COLLATION_VERSION_DIFFERS: {
-    exitCodes: [],
+    exitCodes: [5],
     meaning:
       "A database's indexes were built with another version of the C library or ICU than this site has. Queries that use them can miss rows, and unique indexes can admit duplicates.",
     remedy:

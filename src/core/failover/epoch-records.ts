@@ -84,6 +84,8 @@ export interface EpochRecord {
   readonly unverifiableRestart?: true | undefined;
   /** With `unverifiableRestart`: the restarted voters on which this epoch relies, whether or not the primary restarted too. */
   readonly restartedVoters?: readonly string[] | undefined;
+  /** In an opened epoch: what the previous primary had recorded as `SynchronousSet.unprotected`. */
+  readonly unprotected?: readonly string[] | undefined;
 }
 
 /**
@@ -105,6 +107,11 @@ export interface SynchronousSet {
   readonly acknowledgements: number;
   /** Some commits may have been acknowledged without any voter having them, so only the primary is known to have all. */
   readonly bypassed?: true | undefined;
+  /**
+   * The roles, databases, subscriptions and tables whose writes replication does not protect, except the expendable ones. Unlike
+   * `bypassed`, they delay no failover, and only make its loss unknown. Absent if there are none.
+   */
+  readonly unprotected?: readonly string[] | undefined;
   /** Set from a forced recovery until the plan's standbys are back. Meanwhile no commit waits for a missing one. */
   readonly degraded?: true | undefined;
 }

@@ -186,6 +186,8 @@ export interface Workload {
    * ledger runs.
    */
   readonly databases?: "yours";
+  /** The roles, databases, subscriptions and tables whose writes a failover may lose (expendable.ts). */
+  readonly expendable?: readonly string[];
   /** If null, these timings are derived from the links (docs/explanation/failover.md). */
   readonly heartbeatMs: number | null;
   readonly electionTimeoutMs: number | null;

@@ -19,6 +19,7 @@ import {
   checkServerForAdoption,
   isFirstCandidate,
 } from "../../engines/postgresql/adoption/decide-adoption.ts";
+import { checkUnloggedRows } from "../../engines/postgresql/adoption/unlogged-rows.ts";
 import { describeAdoptionChanges } from "../../engines/postgresql/adoption/describe-changes.ts";
 import {
   inspectDataDirectory,
@@ -119,6 +120,9 @@ async function prepareAdoption(
   );
   if (isFirstCandidate(plan, site) && data.isRunning && previousRecord?.entries !== true)
     adoptionResultOrThrow(await checkNamesWhileRunning(installed, data.path, signal));
+  adoptionResultOrThrow(
+    await checkUnloggedRows(installed, data.path, plan.workload.expendable ?? [], signal),
+  );
   const firstCandidate = members.find(({ name }) => isFirstCandidate(plan, name));
   const primaryAddress = isFirstCandidate(plan, site) ? null : (firstCandidate?.address ?? null);
   return {

@@ -25,7 +25,11 @@ export function throwIfRefused(failure: AdoptionRefusal | null): void {
   if (failure !== null) throw adoptionRefusalError(failure);
 }
 
-const EXIT_CODES: Readonly<Record<string, ExitCode>> = { INTERRUPTED: 130, NAME_TAKEN: 4 };
+const EXIT_CODES: Readonly<Record<string, ExitCode>> = {
+  INTERRUPTED: 130,
+  NAME_TAKEN: 4,
+  UNLOGGED_TABLE_HAS_ROWS: 4,
+};
 
 export function adoptionResultOrThrow<T>(outcome: Outcome<T>): T {
   if (outcome.kind === "done") return outcome.value;

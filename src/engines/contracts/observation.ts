@@ -30,6 +30,11 @@ export interface MemberObservation {
   /** On a primary: who has opted out of synchronous commit. All other commits wait for another site. */
   readonly unwaiting?: readonly string[];
   /**
+   * On a primary: the acknowledged writes that a failover may lose, as the entries that spec.workload.expendable lacks for them. Absent
+   * if the engine has not checked.
+   */
+  readonly unprotected?: readonly string[];
+  /**
    * Databases with a corrupt page on this site's disk, on which queries or backups have failed. Absent if none is
    * known.
    */

@@ -17,6 +17,10 @@ export interface MemberLocation {
   readonly hasUserDatabases?: boolean;
   /** The agent stops commits from waiting if every standby is lost (`whenReplicaLost: continue`). */
   readonly continuesWithoutStandby?: boolean;
+  /** The plan lets no commit wait for a standby. */
+  readonly isAsynchronous?: boolean;
+  /** The plan's spec.workload.expendable. */
+  readonly expendable?: readonly string[];
   /** The password with which members and agents log in, if one is required. The file exists before the first login. */
   readonly passwordFile?: string;
   /** Absent if the member's files are not on this machine. */

@@ -115,10 +115,16 @@ export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
 /** Limits, such as max_connections, by setting name. */
 export type StandbyLimits = Readonly<Record<string, number>>;
 
+/**
+ * An "optional" switchover is refused if the target would lack data. A refusal of one that is "unavoidable", because this site is
+ * stopping, leads to a failover.
+ */
+export type SwitchoverUrgency = "optional" | "unavoidable";
+
 /** While a primary is drained, applications' new work fails definitely, and work in progress can finish. */
 export interface EngineDrain {
   /** Returns when no application work is left, or after `withinMs`, with a proof that says what remains. Idempotent. */
-  begin(withinMs: number, signal: AbortSignal): Promise<Outcome<ActionProof>>;
+  begin(withinMs: number, signal: AbortSignal, switchover?: SwitchoverUrgency): Promise<Outcome<ActionProof>>;
   /** Admits applications again. Does nothing if the member is not drained or is not a primary. */
   end(signal: AbortSignal): Promise<Outcome<ActionProof>>;
 }
@@ -199,11 +205,8 @@ export type ReplicationAction =
     }
   /** Running primary: makes a small commit as a liveness check. `here` waits for no standby. */
   | { readonly kind: "commit"; readonly acknowledged: "here" | "as configured" }
-  /**
-   * Running primary: flushes its memory to disk, so that a shutdown is quick. For a `switchover`, it fails if the target would lack
-   * data. A refusal of one that is "unavoidable", because this site is stopping, leads to a failover.
-   */
-  | { readonly kind: "checkpoint"; readonly switchover?: "optional" | "unavoidable" }
+  /** Running primary: flushes its memory to disk, so that a shutdown is quick. */
+  | { readonly kind: "checkpoint"; readonly switchover?: SwitchoverUrgency }
   /** Running: shuts down cleanly, with its log flushed. */
   | { readonly kind: "stop" }
   /** Stopped: replaces its data with a full clone of the source. */

@@ -62,11 +62,13 @@ const START_STANDBY_SCRIPT = `: >"$1" && shift && exec "$@"`;
  * Like START_STANDBY_SCRIPT, for user-managed limits such as max_connections. A standby does not start with lower limits than its
  * primary had, so each is raised to that value and to the highest that any site requests. A start for a promotion uses
  * exactly the requested limits and, because clients are waiting, queries nothing else. The limits used are recorded.
- * config/standby-limits.ts describes the files.
- *   sh -c … sh SIGNAL-FILE ROOM-FILE PG_CONTROLDATA DATA-DIRECTORY PROGRAM…
+ * config/standby-limits.ts describes the files. The user's synchronous_commit is kept if it is remote_apply, the only value that
+ * is stricter than the required one.
+ *   sh -c … sh SIGNAL-FILE ROOM-FILE PG_CONTROLDATA DATA-DIRECTORY CONFIG-FILE PROGRAM…
  */
 const START_USER_STANDBY_SCRIPT = `: >"$1" && : >"$2" && told=$(LC_ALL=C "$3" -D "$4") || exit 1
-room=$2 && shift 4
+level=$("$6" -D "$4" -c "config_file=$5" -c "data_directory=$4" -C synchronous_commit)
+room=$2 && shift 5
 asked= more= overridden=
 if [ -e "$room.tried" ]
 then mv -f "$room.tried" "$room.vain"
@@ -95,6 +97,7 @@ done <<END
 ${STANDBY_LIMIT_SETTINGS.map((names) => names.join("/")).join("\n")}
 END
 [ -z "$overridden" ] || printf '%s\\n' "$asked" >"$room.tried"
+[ "$level" != remote_apply ] || more="$more -c synchronous_commit=remote_apply"
 exec "$@" $more`;
 
 /** The same for every member, because a standby refuses to start with lower limits than its primary. */
@@ -161,7 +164,7 @@ export function postgresqlLaunch(installed: EngineInstallation, member: MemberSp
     // each of a thousand files.
     ...(member.justMounted === true ? { recovery_init_sync_method: "syncfs" } : {}),
   });
-  const { data, limitsFile } = postgresqlLayout(member.memberDirectory);
+  const { data, configFile, limitsFile } = postgresqlLayout(member.memberDirectory);
   const signalFile = `${data}/standby.signal`;
   const standby = asUnprivilegedUser(
     member.hasUserDatabases === true
@@ -174,6 +177,7 @@ export function postgresqlLaunch(installed: EngineInstallation, member: MemberSp
           limitsFile,
           postgresqlBinary(installed, "pg_controldata"),
           data,
+          configFile,
           ...argv,
         ]
       : ["sh", "-c", START_STANDBY_SCRIPT, "sh", signalFile, ...argv],

@@ -258,7 +258,9 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
       ? Math.min(plannedAcknowledgements, synchronousStandbys.length)
       : plannedAcknowledgements;
   if (!rules.isProtected(synchronousStandbys, member.standbysPastPromotion, acknowledgements)) return null;
-  const fromEpoch = context.synchronousSet.epoch;
+  const { epoch: fromEpoch, unprotected } = context.synchronousSet;
+  // The new primary inherits the names until it has checked for itself.
+  const unprotectedField = unprotected === undefined ? {} : { unprotected };
   return {
     purpose: "open",
     write: {
@@ -267,6 +269,7 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
         phase: "opened",
         ...(falseAlarms === 0 ? {} : { falseAlarms }),
         ...(fromEpoch === epochRecord.epoch - 1 ? {} : { fromEpoch }),
+        ...unprotectedField,
       },
       opened: {
         epoch: epochRecord.epoch,
@@ -274,6 +277,7 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
         standbys: synchronousStandbys,
         acknowledgements,
         ...(context.synchronousSet.degraded === true ? { degraded: true } : {}),
+        ...unprotectedField,
       },
     },
   };

@@ -284,7 +284,7 @@ function siteStatus(
 }
 
 function remarkOf(status: AgentStatus): string | null {
-  const { site, member, recovery, drill } = status;
+  const { member, recovery, drill } = status;
   if (drill !== undefined) return `reserved by ${drill.by} for a drill: ${drill.scenario}`;
   if (recovery?.copy != null) return describeTransfer(recovery.copy);
   if (recovery?.readsWithoutPrimary !== undefined)
@@ -293,17 +293,10 @@ function remarkOf(status: AgentStatus): string | null {
   const reportedProblem = reportedProblemOf(recovery);
   if (reportedProblem !== null) return reportedProblem;
   const unreplicated = recovery?.leavesBehind ?? [];
-  const { unwaiting: asynchronous = [], damaged = [] } =
-    member.observed.kind === "known" ? member.observed.value : {};
-  const moveFirst = recovery?.role === "primary" ? "'outlast switchover', then " : "";
+  const { unwaiting: asynchronous = [] } = member.observed.kind === "known" ? member.observed.value : {};
   const replay = describeReplay(status);
   const remarks = [
     ...(replay === null ? [] : [replay]),
-    ...(damaged.length === 0
-      ? []
-      : [
-          `corrupt page on disk in ${damaged.join(", ")}: run ${moveFirst}'outlast reinitialise ${site} --reason TEXT'`,
-        ]),
     ...(unreplicated.length === 0
       ? []
       : [`not replicated, and lost in a failover: ${unreplicated.join(", ")}`]),

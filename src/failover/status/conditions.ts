@@ -40,6 +40,9 @@ export interface StatusAssessment {
   amend(status: WorkloadStatus): WorkloadStatus;
 }
 
+/** The reason of the condition Protected while some writes are neither protected nor expendable. */
+export const RPO_UNKNOWN = "RpoUnknown";
+
 export const unknownRpo = (basis: string): RpoEstimate => ({ ms: null, basis });
 
 const STATUS = { yes: "True", no: "False", unknown: "Unknown" } as const satisfies Record<Certainty, string>;

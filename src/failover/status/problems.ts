@@ -2,6 +2,7 @@
 import { failing, isHealthy, type Problem, unverified, warning, worstFirst } from "../../core/problem.ts";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { meetsFaultTolerance } from "./aggregate.ts";
+import { RPO_UNKNOWN } from "./conditions.ts";
 import type { StatusCondition, WorkloadStatus } from "./workload-status.ts";
 import { problemAtSite } from "../../core/failover/site-problem.ts";
 
@@ -12,7 +13,8 @@ const CONDITION_PROBLEMS = {
 } as const satisfies Record<StatusCondition["type"], readonly [ErrorCode, string]>;
 
 const ofConditions = (conditions: readonly StatusCondition[]): Problem[] =>
-  conditions.flatMap(({ type, status, message }) => {
+  conditions.flatMap(({ type, status, reason, message }) => {
+    if (reason === RPO_UNKNOWN) return []; // the primary reports it, with the remedy
     const [code, remedy] = CONDITION_PROBLEMS[type];
     return status === "True" ? [] : [(status === "False" ? failing : unverified)(code, message, remedy)];
   });

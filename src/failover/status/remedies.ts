@@ -37,6 +37,20 @@ function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
   return problems;
 }
 
+/** The site may still be the best one to promote, so this blocks nothing. */
+function corruptPageProblems({ site, member: { observed }, recovery }: AgentStatus): SiteProblem[] {
+  const { damaged = [] } = observed.kind === "known" ? observed.value : {};
+  if (damaged.length === 0) return [];
+  const moveFirst = recovery?.role === "primary" ? "'outlast switchover', then " : "";
+  const remedy = `run ${moveFirst}'outlast reinitialise ${site} --reason TEXT'`;
+  return [
+    {
+      ...warningProblem("PAGE_CORRUPT", `corrupt page on disk in ${damaged.join(", ")}`, remedy),
+      unverified: true,
+    },
+  ];
+}
+
 /** A primary that answers too slowly may still renew its lease, and a failover without a reason is then refused. */
 const lastResort = (site: string, isPrimary: boolean): string =>
   `run 'outlast ${isPrimary ? "failover" : `reinitialise ${site}`} --reason TEXT'`;
@@ -78,5 +92,9 @@ export function stateProblems(
   const status = responses.find((response) => response.site === site)?.status;
   if (status === undefined) return [];
   if (status.kind === "unknown") return [silentAgent(status.reason)];
-  return [...settingProblems(status.value), ...(isExplained ? [] : absenceProblems(status.value))];
+  return [
+    ...settingProblems(status.value),
+    ...corruptPageProblems(status.value),
+    ...(isExplained ? [] : absenceProblems(status.value)),
+  ];
 }

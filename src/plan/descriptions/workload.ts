@@ -18,6 +18,10 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
   "spec.workload.databases": keyDescription(
     "With `yours`, you manage the databases, roles and settings, and applications connect directly to the engine. With `ledger`, the engine holds the data of Outlast's sample application. `yours` is not available with eventual consistency or for a database engine on a replicated volume.",
   ),
+  "spec.workload.expendable": keyDescription(
+    "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown.",
+    "none",
+  ),
   "spec.workload.heartbeat": keyDescription(
     "The Raft heartbeat interval in whole milliseconds. Only for etcd with the `distributed` strategy.",
     "derived from the links",

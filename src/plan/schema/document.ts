@@ -3,6 +3,7 @@
 import * as z from "zod";
 import { addressSchema, prefixSchema, siteAddressSchema } from "./addresses.ts";
 import { CONSISTENCY_LEVELS } from "../../core/plan/consistency-level.ts";
+import { EXPENDABLE_PATTERN } from "../../core/plan/expendable.ts";
 import { SERVER_DRILLS, ENGINE_KINDS } from "../../core/plan/plan.ts";
 import { backupSchema } from "./backup.ts";
 import { dnsServerKeys } from "./dns-server.ts";
@@ -82,6 +83,14 @@ const workload = z.strictObject({
   version: text('a version such as "3.6.16", in quotes', /^\d+(?:\.\d+){0,2}$/).optional(),
   replicas: integer(1, 9).optional(),
   databases: oneOf(["ledger", "yours"]).optional(),
+  expendable: z
+    .array(
+      text(
+        '"role NAME", "database NAME", "subscription NAME" or "table DATABASE.SCHEMA.NAME"',
+        EXPENDABLE_PATTERN,
+      ),
+    )
+    .optional(),
   heartbeat: positiveDuration("100ms").optional(),
   electionTimeout: positiveDuration("1s").optional(),
   program: programSchema.optional(),

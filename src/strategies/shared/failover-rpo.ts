@@ -2,6 +2,7 @@
 // If the agents do not report enough, the RPO is unknown, never 0.
 import { isPromotable, siteOf, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
 import type { AgentStatus } from "../../core/api/agent.ts";
+import { describeUnprotected } from "../../failover/state-machine/data-loss/failover-loss.ts";
 import { type StatusAssessment, type RpoEstimate, unknownRpo } from "../../failover/status/conditions.ts";
 import { isEpochFresh } from "../../failover/status/current-epoch.ts";
 import { primaryRule, survivesWithout, type PrimaryQuorum } from "../../failover/status/fault-tolerance.ts";
@@ -16,7 +17,8 @@ export interface FailoverFacts extends Pick<StatusAssessment, "currentEpoch" | "
 export function rpoOfPrimary(facts: FailoverFacts): RpoEstimate {
   const { responses, currentEpoch, phase, redundancy: siteRedundancy, quorum } = facts;
   if (currentEpoch === null) return unknownRpo("no agent reports which site is the primary");
-  const { primary, acknowledgements } = currentEpoch.record;
+  const { primary, acknowledgements, unprotected } = currentEpoch.record;
+  if (unprotected !== undefined) return unknownRpo(describeUnprotected(unprotected));
   const loss = bestLossEstimate(responses);
   if (loss !== undefined)
     return loss.ms === null
@@ -37,11 +39,15 @@ export function rpoOfPrimary(facts: FailoverFacts): RpoEstimate {
   const problems = agentStatusOf(responses, primary)?.recovery?.readiness?.problems ?? [];
   if (problems.some(({ code }) => code === "ACKNOWLEDGEMENT_FOREIGN"))
     return unknownRpo("commits can be acknowledged outside Outlast's control");
+  if (problems.some(({ code }) => code === "COMMITTED_UNACKNOWLEDGED"))
+    return unknownRpo("some acknowledged commits may be on no standby");
   const observed = agentStatusOf(responses, primary)?.member.observed;
   const { unwaiting: asynchronousCommitters = [], cancelledCommits } =
     observed?.kind === "known" ? observed.value : {};
+  const { expendable = [] } = facts.plan.workload;
   const exceptions = [
     ...(asynchronousCommitters.length === 0 ? [] : [`commits of ${asynchronousCommitters.join(", ")}`]),
+    ...expendable.filter((entry) => entry.startsWith("table ")),
     ...((cancelledCommits?.count ?? 0) === 0 ? [] : ["cancelled commits"]),
   ];
   const exceptionText = exceptions.length === 0 ? "" : `, except for ${exceptions.join(" and ")}`;

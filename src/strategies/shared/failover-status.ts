@@ -11,11 +11,13 @@ import {
 } from "../../core/plan/plan.ts";
 import type { AgentStatus } from "../../core/api/agent.ts";
 import { STREAMING_FACT_PREFIX } from "../../core/failover/status-facts.ts";
+import { describeUnprotected } from "../../failover/state-machine/data-loss/failover-loss.ts";
 import { enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import {
   heldForMs,
   listSites,
   oldestAge,
+  RPO_UNKNOWN,
   youngestAge,
   unknownVerdict,
   conditionVerdict,
@@ -202,6 +204,9 @@ function protection(
     otherDataSites.filter(({ data }) => data === certainty).map(({ site }) => site);
   const streamingAgesMs = (sites: readonly string[]) =>
     sites.map((site) => heldForMs(responses, primary, STREAMING_FACT_PREFIX + site));
+  const unprotected = currentEpoch?.record.unprotected;
+  if (isProtected && unprotected !== undefined)
+    return conditionVerdict("unknown", RPO_UNKNOWN, describeUnprotected(unprotected));
   if (isProtected) {
     const voters = (quorum.voters ?? []).filter((site) => sitesWith("yes").includes(site));
     return conditionVerdict(

@@ -167,6 +167,7 @@ describe("user databases in MariaDB", () => {
     assert.deepEqual(seen.leavesBehind, [
       "possibly some rows of the non-transactional table shop.cart (MEMORY)",
     ]);
+    assert.deepEqual(seen.unprotected, ["table shop.cart"]);
     assert.deepEqual(
       seen.problems?.map(({ code }) => code),
       ["TABLE_NOT_REPLICABLE"],

@@ -30,12 +30,16 @@ test("whatever weakens or acknowledges commits is named, and an isolated start d
     `CREATE SUBSCRIPTION site2 CONNECTION 'host=${primary.spec.address} port=5432 dbname=postgres user=reports password=secret'
     PUBLICATION nothing WITH (create_slot = false)`,
   );
-  const codes = await cluster.until("the subscriber counts as a standby", 20_000, async () => {
+  await cluster.until("the subscriber counts as a standby", 20_000, async () => {
     const seen = await checks.examine(false, soon());
     const found = seen.kind === "examined" ? seen.problems.map(({ code }) => code) : [];
     return found.includes("ACKNOWLEDGEMENT_FOREIGN") ? found : null;
   });
-  assert.ok(codes.includes("SYNCHRONOUS_COMMIT_WEAKENED"));
+  await cluster.until("both are reported as unprotected", 20_000, async () =>
+    String((await waitUntilResponding(primary)).unprotected) === "role reports,subscription site2"
+      ? true
+      : null,
+  );
   const seen = await waitUntilResponding(primary);
   assert.deepEqual(
     [seen.unwaiting, seen.replication?.standbys.length],

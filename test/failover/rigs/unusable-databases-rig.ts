@@ -29,13 +29,13 @@ async function outlast(...args: string[]) {
   return { code, output: stdout + stderr };
 }
 
-const healthyStatus = () =>
+const statusWithExitCode = (code: number) =>
   until(
-    "the status is green",
+    `the status exits with ${code}`,
     WAIT_MS,
     async () => {
       const status = await outlast("status", "--timeout", "3000");
-      return status.code === 0 ? status.output : null;
+      return status.code === code ? status.output : null;
     },
     2_000,
   );
@@ -119,7 +119,7 @@ async function drill(agents: RigAgents) {
   const promoted = await servingSite("paris");
   await agents.comeBack("paris");
   await restore("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
-  await healthyStatus();
+  await statusWithExitCode(0);
 
   await hide("london", LOCALE_DIRECTORY);
   await causesAt("london", "DATABASE_UNUSABLE", 2);
@@ -139,7 +139,7 @@ async function drill(agents: RigAgents) {
     "UPDATE pg_database SET datcollversion = '1.0' WHERE datname = 'shop'",
   );
   const collations = await causesAt("frankfurt", "COLLATION_VERSION_DIFFERS", 2);
-  const upgradeStatus = await healthyStatus();
+  const upgradeStatus = await statusWithExitCode(5);
   const upgradeSwitchover = await outlast("switchover", "--to", "frankfurt");
   return {
     switchover,

@@ -42,7 +42,7 @@ describe("a site that cannot serve every database", () => {
     assert.equal(result.promoted, "london");
   });
 
-  test("another collation version is a warning that names the affected indexes, and allows a switchover", () => {
+  test("another collation version makes the health unknown, names the affected indexes, and allows a switchover", () => {
     const [columns, shop] = result.collations;
     assert.match(columns ?? "", /collation public\.local has version .* rebuilt: public\.people_name_key$/);
     assert.match(shop ?? "", /the default collation has version .* rebuilt: public\.items_name_key$/);

@@ -88,7 +88,7 @@ export function attachReplicatedMariadb(
   const unloggedConnections = startMariadbAgentPool(member, 1, "sql_log_bin=0");
   const progress = startStandbyProgress(member, clock);
   const staysEmpty = trackSustainedCondition(clock, LEDGER_EMPTY_GRACE_MS);
-  const userDatabases = startUserDatabaseMaintenance(clock);
+  const userDatabases = startUserDatabaseMaintenance(member.expendable ?? [], clock);
   const liveness = startLivenessCheck(member, clock);
   const definitionWatcher = member.hasUserDatabases === true ? watchDefinitionFiles(member, clock) : null;
   const rowComparison = member.hasUserDatabases === true ? startRowComparison(member, clock) : null;

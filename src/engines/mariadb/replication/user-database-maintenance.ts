@@ -33,7 +33,7 @@ export interface UserDatabaseMaintenance {
   /** Runs during a promotion, before any client or event can write. If it fails, `maintain` completes it. */
   afterPromotion(context: ActionContext, status: MariadbStatus): Promise<Outcome<string | null>>;
   /** Returns the results of the last poll of the primary. */
-  findings(): Pick<MemberObservation, "leavesBehind" | "undecided" | "problems">;
+  findings(): Pick<MemberObservation, "leavesBehind" | "unprotected" | "undecided" | "problems">;
 }
 
 type MaintenanceStep = (
@@ -50,7 +50,10 @@ const handover =
   (context, storedTexts, routineVersion) =>
     maintainHandover(context, storedTexts, { status, routineVersion, binlogLimitMs });
 
-export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintenance {
+export function startUserDatabaseMaintenance(
+  expendable: readonly string[],
+  clock: Clock,
+): UserDatabaseMaintenance {
   const nonTransactional = watchNonTransactionalTables(clock);
   const preparedXa = trackPreparedXa(clock);
   const routines = startRoutinePrivilegeRepair();
@@ -96,11 +99,15 @@ export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintena
         ...polls,
         repairStandbys,
       ]),
-    findings: () => ({
-      leavesBehind: nonTransactional.describeLosses(),
-      problems: [...nonTransactional.problems(), ...inheritedProblems],
-      undecided: preparedXa.undecided(),
-    }),
+    findings() {
+      const unprotected = nonTransactional.unprotected(expendable);
+      return {
+        ...(unprotected === null ? {} : { unprotected }),
+        leavesBehind: nonTransactional.describeLosses(),
+        problems: [...nonTransactional.problems(), ...inheritedProblems],
+        undecided: preparedXa.undecided(),
+      };
+    },
   };
 }
 

@@ -31,7 +31,10 @@ export function attachMariadb(
   clock: Clock,
   progress: StandbyProgress,
   connections: MariadbPool = startMariadbAgentPool(member),
-  maintenanceFindings: () => Pick<MemberObservation, "leavesBehind" | "undecided" | "problems"> = () => ({}),
+  maintenanceFindings: () => Pick<
+    MemberObservation,
+    "leavesBehind" | "unprotected" | "undecided" | "problems"
+  > = () => ({}),
   /** Adds what only the local agent knows to each status. */
   amend: (status: MariadbStatus) => Promise<MariadbStatus> = async (status) => status,
   /** Only the local agent repairs its member. */

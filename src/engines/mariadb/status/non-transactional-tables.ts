@@ -2,6 +2,7 @@
 // guaranteed to have a complete copy. The same poll finds the tables that a clone cannot reproduce.
 import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { isExpendable } from "../../../core/plan/expendable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { findUnclonableTables, listSomeNames } from "./unclonable-tables.ts";
@@ -11,6 +12,8 @@ const POLL_MAX_MS = 60_000;
 /** The pause after a check, as a multiple of its duration. */
 const PAUSE_FACTOR = 20;
 const NAMED_MAX = 3;
+/** Bounds the messages and the record in the store. */
+const UNPROTECTED_MAX = 50;
 
 export const NON_TRANSACTIONAL_TABLES = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine FROM information_schema.TABLES
 WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
@@ -21,6 +24,8 @@ export interface NonTransactionalTables {
   poll(connections: MariadbPool, signal: AbortSignal): Promise<Outcome<null>>;
   /** Describes what the next primary will lack, for MemberObservation.leavesBehind. */
   describeLosses(): readonly string[];
+  /** For MemberObservation.unprotected. Null before the first poll. */
+  unprotected(expendable: readonly string[]): readonly string[] | null;
   problems(): readonly SiteProblem[];
 }
 
@@ -53,7 +58,7 @@ function memoryTableProblems(tables: readonly TableRow[]): SiteProblem[] {
 }
 
 export function watchNonTransactionalTables(clock: Clock): NonTransactionalTables {
-  let tables: readonly TableRow[] = [];
+  let tables: readonly TableRow[] | null = null;
   let unclonable: readonly SiteProblem[] = [];
   let nextPollMs = Number.NEGATIVE_INFINITY;
   return {
@@ -69,7 +74,12 @@ export function watchNonTransactionalTables(clock: Clock): NonTransactionalTable
       unclonable = problems.value;
       return done(null);
     },
-    problems: () => [...memoryTableProblems(tables), ...unclonable],
-    describeLosses: () => describeNonTransactional(tables),
+    problems: () => [...memoryTableProblems(tables ?? []), ...unclonable],
+    describeLosses: () => describeNonTransactional(tables ?? []),
+    unprotected: (expendable) =>
+      tables
+        ?.map(({ name }) => `table ${name}`)
+        .filter((name) => !isExpendable(expendable, name))
+        .slice(0, UNPROTECTED_MAX) ?? null,
   };
 }

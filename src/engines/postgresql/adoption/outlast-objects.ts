@@ -1,10 +1,6 @@
 // Creates and removes Outlast's role and template database in a server. It uses single-user mode on the stopped server,
 // so no login is needed.
-import { dirname, join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
-import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
-import { runCommand } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { runPostgresTool } from "../data/initialise.ts";
@@ -12,6 +8,7 @@ import { postgresqlBinary } from "../launch.ts";
 import { AGENT_ROLE, OUTLAST_DATABASE } from "../layout.ts";
 import { CREATE_OUTLAST_DATABASE, NEWEST_EPOCH_SQL, singleUserInput } from "../schema.ts";
 import { CREATE_AGENT_ROLE } from "../config/user-config.ts";
+import { queryAsOwner } from "./owner-login.ts";
 
 export interface StoppedServer {
   readonly installed: EngineInstallation;
@@ -21,7 +18,6 @@ export interface StoppedServer {
   readonly configFile: string;
 }
 
-const LOGIN_TIMEOUT_MS = 10_000;
 const EXISTING_SQL = `SELECT (SELECT count(*) FROM pg_roles WHERE rolname = '${AGENT_ROLE}') || ' '
   || (SELECT count(*) FROM pg_database WHERE datname = '${OUTLAST_DATABASE}') || ' '
   || (SELECT count(*) FROM pg_database WHERE ${NEWEST_EPOCH_SQL} > 0 AND datname = '${OUTLAST_DATABASE}') AS found`;
@@ -101,21 +97,9 @@ export async function checkNamesWhileRunning(
   dataPath: string,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const [port = "", socket = ""] = ((await readText(join(dataPath, "postmaster.pid"))) ?? "")
-    .split("\n")
-    .slice(3);
-  if (socket === "") return done(undefined);
-  const psql = [
-    join(dirname(postgresqlBinary(installed, "postgres")), "psql"),
-    "-XAtw",
-    "-h",
-    socket,
-    "-p",
-    port,
-  ];
-  const argv = asUnprivilegedUser([...psql, "-d", "template1", "-c", EXISTING_SQL], dataPath);
-  const { stdout } = await runCommand(argv, { signal, timeoutMs: LOGIN_TIMEOUT_MS, cwd: "/" });
-  const objects = parseOutlastObjects(`found = "${stdout.trim()}"`);
+  const reply = await queryAsOwner(installed, dataPath, { text: EXISTING_SQL }, signal);
+  if (reply.kind !== "done") return done(undefined);
+  const objects = parseOutlastObjects(`found = "${String(reply.value[0]?.["found"])}"`);
   const isTaken = objects !== null && !objects.served && (objects.role || objects.database);
   return isTaken ? nameTaken(objects, dataPath) : done(undefined);
 }

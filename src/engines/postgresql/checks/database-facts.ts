@@ -108,7 +108,10 @@ export function databaseProblems(database: string, facts: DatabaseFacts): SitePr
   return facts.changed.length === 0 ? libraries : [...libraries, collationWarning(database, facts)];
 }
 
-/** Only a warning, because versions must differ while the operating system is upgraded one site at a time. */
+/**
+ * Blocks no switchover, because versions must differ while the operating system is upgraded one site at a time. The health is
+ * unknown if queries can miss rows.
+ */
 function collationWarning(
   database: string,
   { inRecovery, quotedName, changed, indexes, partitionedTables }: DatabaseFacts,
@@ -142,9 +145,10 @@ function collationWarning(
           `; rows can be in the wrong partition of these tables: ${partitionedTables.slice(0, NAMED_MAX).join(", ")}${partitionedTables.length > NAMED_MAX ? " and more" : ""}`,
           "reload the partitioned tables (pg_dump --load-via-partition-root), and ",
         ];
-  return warningProblem(
+  const problem = warningProblem(
     "COLLATION_VERSION_DIFFERS",
     `in database ${database}, ${versions.join(", and ")}; ${affected}${misplaced}`,
     `${inRecovery ? "install the same C library and ICU versions as on the primary, or after promoting this site " : ""}${reload}run ${rebuild}${refresh} in that database`,
   );
+  return indexes === null && partitionedTables === null ? problem : { ...problem, unverified: true };
 }

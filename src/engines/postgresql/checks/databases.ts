@@ -51,6 +51,11 @@ const RUN_MS = 1_500;
 const SESSION = ["search_path=pg_catalog", "role=none", "lock_timeout=1s", "jit=off"];
 /** From PostgreSQL 17. A user's login trigger would run as a superuser at every check, and may refuse it. */
 const WITHOUT_LOGIN_TRIGGERS = ["event_triggers=off", "transaction_timeout=0"];
+/** The settings with which the agent opens a user database. */
+export const sessionSettings = (hasLoginTriggers: boolean): string[] => [
+  ...SESSION,
+  ...(hasLoginTriggers ? WITHOUT_LOGIN_TRIGGERS : []),
+];
 /**
  * SQLSTATEs that say nothing about the database: authorisation, recovery conflicts, resources, locks, timeouts and shutdowns. Other
  * checks report those that persist.
@@ -90,10 +95,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   let checkedProcess: string | null = null;
 
   async function checkDatabase(name: string, signal: AbortSignal): Promise<SiteProblem[] | null> {
-    const options = [
-      ...SESSION,
-      ...(databaseListing?.hasLoginTriggers === true ? WITHOUT_LOGIN_TRIGGERS : []),
-    ];
+    const options = sessionSettings(databaseListing?.hasLoginTriggers === true);
     await using connection = startDatabasePool(member, name, options);
     const query = (text: string) => connection.query({ text, readOnly: true }, signal);
     const reply = await query(databaseFactsSql());

@@ -16,7 +16,6 @@ import { CATCH_UP_SLOT } from "../replication/catch-up-slot.ts";
 import { DIVERGENCE_SLOT } from "../replication/divergence-slots.ts";
 import { DRAINING_SETTING } from "../schema.ts";
 import { slotFlagSql } from "../replication/standby-slots.ts";
-import { WEAK_SUBSCRIPTIONS_SQL } from "../status/member.ts";
 import { ACCESS_RULES_SQL, accessRules } from "./access-rules.ts";
 import { SLOT_COPIES_SQL, slotCopies } from "./failover-slots.ts";
 
@@ -51,8 +50,6 @@ export const SERVER_FACTS_SQL = `WITH written AS MATERIALIZED (SELECT * FROM pg_
   'isArchiverSlotReleased', ${IS_ARCHIVER_SLOT_RELEASED_SQL},
   'foreignStandbys', ARRAY(SELECT DISTINCT application_name || ' (role ' || coalesce(usename, 'dropped') || ')' FROM pg_stat_replication
     WHERE NOT pg_is_in_recovery() AND sync_state <> 'async' AND usename IS DISTINCT FROM '${AGENT_ROLE}'),
-  'weakSubscriptions', CASE WHEN NOT pg_is_in_recovery() AND current_setting('synchronous_standby_names') <> ''
-    THEN ${WEAK_SUBSCRIPTIONS_SQL} ELSE '{}' END,
   'slotCopies', ${SLOT_COPIES_SQL},
   'slotsBlockingVacuum', ARRAY(SELECT slot_name FROM pg_replication_slots AS slot
     WHERE pg_is_in_recovery() AND current_setting('hot_standby_feedback')::bool AND NOT active AND NOT ${slotFlagSql("synced")}
@@ -89,8 +86,6 @@ export const serverFacts = z.object({
   isArchiverSlotReleased: z.boolean(),
   /** Other replication clients whose application_name is that of a synchronous standby. */
   foreignStandbys: z.array(z.string()),
-  /** On a primary whose other commits wait for a standby. */
-  weakSubscriptions: z.array(z.string()),
   slotCopies,
   /** On a standby: inactive slots whose old xmin reaches the primary through hot_standby_feedback. */
   slotsBlockingVacuum: z.array(z.string()),
@@ -196,14 +191,6 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
         "ACKNOWLEDGEMENT_FOREIGN",
         `the replication client ${facts.foreignStandbys.join(", ")} has the name of a site and acknowledges commits in its place, so a failover may lose them`,
         "give that client another application_name in its connection string (a subscription uses its own name by default)",
-      ),
-    );
-  if (facts.weakSubscriptions.length > 0)
-    problems.push(
-      warningProblem(
-        "SYNCHRONOUS_COMMIT_WEAKENED",
-        `subscription ${facts.weakSubscriptions.join(", ")} confirms changes to its publisher before a standby has them, so a failover may lose them`,
-        "in the subscription's database, run ALTER SUBSCRIPTION … SET (synchronous_commit = on)",
       ),
     );
   for (const name of facts.slotsBlockingVacuum)

@@ -19,6 +19,7 @@ import { guardCloneStalls } from "../../shared/clone-stall.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { startFormerSlotCleanup } from "../adoption/former-slot.ts";
 import { createFormerUpstream } from "../adoption/former-upstream.ts";
+import { watchUnprotectedWrites } from "../checks/unprotected-writes.ts";
 import { AGENT_ROLE } from "../layout.ts";
 import { watchCancelledCommits } from "../status/cancelled-commits.ts";
 import { bytesToLsn } from "../data/control-data.ts";
@@ -64,6 +65,7 @@ export function attachReplicatedPostgresql(
   const formerSlot = startFormerSlotCleanup(installed, member, running, clock);
   const unlessStalled = guardCloneStalls(member, clock);
   const catchUpSlot = createCatchUpSlot(member, clock);
+  const unprotectedWrites = watchUnprotectedWrites(running, member, clock);
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
       case "found":
@@ -102,8 +104,13 @@ export function attachReplicatedPostgresql(
         return await maintenance.perform(action.isOnlyUpgradedAgent, signal);
       case "mark":
         return await advanceDivergenceSlots(running, member, signal);
-      case "checkpoint":
-        return await checkpoint(running, signal);
+      case "checkpoint": {
+        const checked =
+          action.switchover === "optional"
+            ? await unprotectedWrites.checkSwitchover(signal)
+            : done(undefined);
+        return checked.kind === "done" ? await checkpoint(running, signal) : checked;
+      }
       case "commit":
         return await commit(action.acknowledged, signal);
       default:
@@ -141,14 +148,16 @@ export function attachReplicatedPostgresql(
       // acknowledges nothing, and PostgreSQL starts no new receiver while replay is paused.
       if (seen.kind === "known" && seen.value.alarms.includes(REPLAY_PAUSED))
         await terminateWalReceiver(running, signal);
-      const problems = await unblockReplay(seen, signal);
+      const replayProblems = await unblockReplay(seen, signal);
       if (seen.kind !== "known") return seen;
       const primaryFields = seen.value.role === "leader" ? { cancelledCommits: cancelled.current() } : {};
-      return { ...seen, value: { ...seen.value, ...primaryFields, ...writeFailure, problems } };
+      const findings = unprotectedWrites.findings(seen.value.role);
+      const problems = [...replayProblems, ...findings.problems];
+      return { ...seen, value: { ...seen.value, ...primaryFields, ...writeFailure, ...findings, problems } };
     },
     perform,
     removeLeftovers: (servedEpoch, signal) => dropLeftoverSlots(running, member, servedEpoch, signal),
-    drain: postgresqlDrain(running, member, clock),
+    drain: postgresqlDrain(running, member, unprotectedWrites, clock),
     ...(standbyLimits === null
       ? {}
       : { limitRestartReason: standbyLimits.limitRestartReason, raiseLimits: standbyLimits.request }),
@@ -156,6 +165,7 @@ export function attachReplicatedPostgresql(
       await formerSlot[Symbol.asyncDispose]();
       await catchUpSlot[Symbol.asyncDispose]();
       await cancelled[Symbol.asyncDispose]();
+      await unprotectedWrites[Symbol.asyncDispose]();
       await running[Symbol.asyncDispose]();
     },
   };

@@ -1,4 +1,4 @@
-// Drains a primary before a switchover. Both settings are local, so nothing is written to the WAL. The synchronous
+// Drains a primary before a switchover. Both settings are local, so no standby inherits them. The synchronous
 // standbys may change during a drain; a promotion or a change of source ends it.
 //
 //   reject operations (ledger.term) and connections (pg_hba) ─► running work finishes ─► terminate idle sessions
@@ -11,6 +11,7 @@ import type { EngineDrain, MemberSpec, ActionProof } from "../../contracts/engin
 import { definiteFailure } from "../../shared/failures.ts";
 import { notObservedFailure, actionProofOf } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
+import type { UnprotectedWritesWatch } from "../checks/unprotected-writes.ts";
 import { AGENT_ROLE } from "../layout.ts";
 import { writeDrainState } from "../config/managed-files.ts";
 import type { RunningPostgresql } from "./running-member.ts";
@@ -36,7 +37,16 @@ FROM pg_stat_activity WHERE backend_type = 'client backend' AND usename <> '${AG
 const END_OPEN = `SELECT count(pg_terminate_backend(pid))::int AS ended FROM pg_stat_activity
 WHERE backend_type = 'client backend' AND usename <> '${AGENT_ROLE}' AND state LIKE 'idle in transaction%'`;
 
-export function postgresqlDrain(running: RunningPostgresql, member: MemberSpec, clock: Clock): EngineDrain {
+/** The target must reach the flushed position, which includes the commits made with synchronous_commit = off only after this one. */
+const FLUSH_WAL =
+  "SELECT set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, 'outlast', '')";
+
+export function postgresqlDrain(
+  running: RunningPostgresql,
+  member: MemberSpec,
+  unprotectedWrites: Pick<UnprotectedWritesWatch, "checkSwitchover">,
+  clock: Clock,
+): EngineDrain {
   async function setDraining(draining: boolean, signal: AbortSignal): Promise<Outcome> {
     await writeDrainState(member, draining);
     const reloaded = await running.sql("SELECT pg_reload_conf()", signal);
@@ -54,7 +64,7 @@ export function postgresqlDrain(running: RunningPostgresql, member: MemberSpec, 
   }
 
   return {
-    async begin(withinMs, signal) {
+    async begin(withinMs, signal, switchover) {
       const deadlineMs = clock.nowMs() + withinMs;
       const before = await running.view(signal);
       if (before.kind !== "done") return before;
@@ -93,6 +103,14 @@ export function postgresqlDrain(running: RunningPostgresql, member: MemberSpec, 
         }
         if ((lateMs >= 0 && busy > 0) || lateMs >= SESSIONS_END_MS) break;
         await clock.sleep(POLL_MS, signal);
+      }
+      if (member.hasUserDatabases === true && switchover !== undefined) {
+        const flushed = await running.sql(FLUSH_WAL, signal);
+        if (flushed.kind !== "done") return flushed;
+        // Clients could still add rows after the check that preceded the checkpoint.
+        const checked =
+          switchover === "optional" ? await unprotectedWrites.checkSwitchover(signal) : done(undefined);
+        if (checked.kind !== "done") return checked;
       }
       return done(
         actionProofOf(

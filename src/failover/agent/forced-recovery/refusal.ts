@@ -160,9 +160,13 @@ export function describePossibleLoss(
   const sinceContact = `${site} lost contact ${contact}, and any write that ${lost.join(" or ")} has acknowledged since then is lost`;
   if (synchronousSet === null)
     return `${start}; ${sinceContact}; earlier writes may be missing too; the history and the record of 'outlast config set' are lost, because ${site} has no copy of the consensus store`;
-  const { primary, standbys, acknowledgements, bypassed, epoch } = synchronousSet;
+  const { primary, standbys, acknowledgements, bypassed, unprotected, epoch } = synchronousSet;
   const gap = ownLog?.epoch === epoch && primaryPosition !== null ? primaryPosition - ownLog.position : 0;
-  const hadEveryCommit = standbys.includes(site) && acknowledgements >= standbys.length && bypassed !== true;
+  const hadEveryCommit =
+    standbys.includes(site) &&
+    acknowledgements >= standbys.length &&
+    bypassed !== true &&
+    unprotected === undefined;
   const beforeContact =
     gap > 0
       ? `${primary} was already ahead by at least ${gap} (bytes of WAL; transactions for MariaDB)`

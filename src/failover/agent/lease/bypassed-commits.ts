@@ -54,10 +54,13 @@ export function trackBypassedCommits(
 export const bypassProblems = (synchronousSet: SynchronousSet | undefined): SiteProblem[] =>
   synchronousSet?.bypassed === true
     ? [
-        warningProblem(
-          "COMMITTED_UNACKNOWLEDGED",
-          "commits were cancelled, acknowledged by another replica or made with semi-synchronous replication off, and no synchronous standby is known to have them, so a failover would wait for this site or need --allow-data-loss",
-          "let a synchronous standby catch up, and remove any other semi-synchronous replica",
-        ),
+        {
+          ...warningProblem(
+            "COMMITTED_UNACKNOWLEDGED",
+            "commits were cancelled, acknowledged by another replica or made with semi-synchronous replication off, and no synchronous standby is known to have them, so a failover would wait for this site or need --allow-data-loss",
+            "let a synchronous standby catch up, and remove any other semi-synchronous replica",
+          ),
+          unverified: true,
+        },
       ]
     : [];

@@ -6,6 +6,7 @@ import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { type BypassedCommits, bypassProblems, trackBypassedCommits } from "./bypassed-commits.ts";
 import { type ReconnectDeadlines, recordAdmissions, withoutReconnected } from "./reconnecting-voters.ts";
+import { trackUnprotectedWrites, unprotectedProblems, type UnprotectedWrites } from "./unprotected-writes.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -84,6 +85,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
   let decidedAtMs = Number.NEGATIVE_INFINITY;
   let servedEpoch: { readonly epoch: number; readonly sinceMs: number } | null = null;
   let bypassedCommits: BypassedCommits | null = null;
+  let unprotectedWrites: UnprotectedWrites | null = null;
   const actionTimeout = () => AbortSignal.any([signal, AbortSignal.timeout(ACTION_TIMEOUT_MS)]);
 
   async function reconcile(): Promise<void> {
@@ -96,6 +98,10 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       memberReport.promotedEpoch === epochRecord.epoch;
     options.problems.report("bypassed commits", isServing ? bypassProblems(storedSet?.value) : []);
     options.problems.report(
+      "unprotected writes",
+      isServing ? unprotectedProblems(storedSet?.value.unprotected, plan.expendable) : [],
+    );
+    options.problems.report(
       "forced recovery",
       isServing && storedSet?.value.degraded === true ? [DEGRADED] : [],
     );
@@ -107,6 +113,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       senderConfig = null;
       backendConfig = null;
       bypassedCommits = null;
+      unprotectedWrites = null;
       return;
     }
     if (servedEpoch?.epoch !== epochRecord.epoch)
@@ -120,7 +127,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     if (poller.requestedAtMs() <= decidedAtMs) return;
     decidedAtMs = poller.requestedAtMs();
     const observed = poller.observed();
-    const replication = observed.kind === "known" ? observed.value.replication : undefined;
+    const { replication, unprotected } = observed.kind === "known" ? observed.value : {};
     if (replication === undefined) return;
     bypassedCommits = trackBypassedCommits(bypassedCommits, replication, storedSet.value);
     const isBypassed = bypassedCommits.requiredPosition !== null && storedSet.value.acknowledgements > 0;
@@ -131,6 +138,17 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
         isBypassed
           ? "recording that acknowledged commits may be on no synchronous standby"
           : "recording that the synchronous standbys have every acknowledged commit again",
+      );
+    unprotectedWrites = trackUnprotectedWrites(unprotectedWrites, unprotected, replication, storedSet.value);
+    const { names } = unprotectedWrites;
+    if (
+      String(names) !== String(storedSet.value.unprotected ?? []) &&
+      (storeView?.revision ?? 0) >= settledRevision
+    )
+      return await storeSynchronousSet(
+        { ...storedSet.value, unprotected: names.length === 0 ? undefined : names },
+        storeView,
+        `recording the writes that replication does not protect (${names.join(", ") || "none"})`,
       );
     const nowMs = clock.nowMs();
     progress = trackStandbyProgress(options.isLapsed() ? {} : progress, replication, plan.candidates, nowMs);

@@ -96,6 +96,7 @@ export interface FailoverPlan {
   readonly hasStandbys: boolean;
   readonly whenReplicaLost: WhenReplicaLost;
   readonly whenBehind: WhenBehind | null;
+  readonly expendable: readonly string[];
   readonly timings: LeaseTimings;
 }
 
@@ -138,6 +139,7 @@ export function failoverPlanOf({ plan, site, policy }: FailoverAgentOptions): Fa
     hasStandbys: policy.hasColdSites !== true,
     whenReplicaLost,
     whenBehind,
+    expendable: plan.workload.expendable ?? [],
     timings,
   };
 }
@@ -189,6 +191,8 @@ export function dataMemberSpec(
       ? { hasUserDatabases: true, passwordFile: enginePasswordFile(dataDirectory) }
       : {}),
     ...(plan.whenReplicaLost === "continue" ? { continuesWithoutStandby: true } : {}),
+    ...(plan.acknowledgements === 0 ? { isAsynchronous: true } : {}),
+    ...(plan.expendable.length === 0 ? {} : { expendable: plan.expendable }),
     ...(options.unsafeNoFsync ? { unsafeNoFsync: true } : {}),
   };
   return plan.policy.completeMember?.(member) ?? member;

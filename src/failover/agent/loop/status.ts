@@ -94,6 +94,7 @@ export function epochStatusOf(view: ClusterView | null): NonNullable<AgentStatus
     holder: view?.lease?.value.holder ?? null,
     standbys: [...(synchronousSet?.standbys ?? [])],
     acknowledgements: synchronousSet?.acknowledgements ?? 0,
+    ...(synchronousSet?.unprotected === undefined ? {} : { unprotected: synchronousSet.unprotected }),
     paused: view?.control?.value.paused ?? false,
   };
 }

@@ -2,6 +2,7 @@
 // in src/engines/contracts/engine.ts). Clients are admitted again if no handover follows in time or no workflow is running. This
 // also undoes a drain left by a previous agent process.
 import type { StepOutcome } from "../../state-machine/workflows/advance.ts";
+import type { SwitchoverUrgency } from "../../../engines/contracts/replication.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { diskOutcome } from "../../../platform/runtime/files/disk-failure.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -19,7 +20,7 @@ export interface PrimaryDrainOptions {
 }
 
 export interface PrimaryDrain {
-  begin(): Promise<StepOutcome>;
+  begin(switchover: SwitchoverUrgency): Promise<StepOutcome>;
   run(): Promise<void>;
 }
 
@@ -59,7 +60,7 @@ export function startPrimaryDrain({
       clock.nowMs() - drainStartMs > HANDED_OVER_WITHIN_MS);
 
   return {
-    async begin() {
+    async begin(switchover) {
       const { drain } = member;
       if (drain === null)
         return {
@@ -67,7 +68,7 @@ export function startPrimaryDrain({
           by: site,
         };
       drainStartMs = clock.nowMs();
-      const drainOutcome = await drain.begin(IDLE_WITHIN_MS, actionTimeout());
+      const drainOutcome = await drain.begin(IDLE_WITHIN_MS, actionTimeout(), switchover);
       if (drainOutcome.kind === "done") return { what: drainOutcome.value.what, by: site };
       return drainOutcome.kind === "unknown" ? "unknown" : { refused: drainOutcome.failure.what };
     },

@@ -38,6 +38,7 @@ const openedSchema = z.object({
   uncheckedVoters: z.record(z.string(), z.int()).optional(),
   unverifiableRestart: z.literal(true).optional(),
   restartedVoters: z.array(z.string()).optional(),
+  unprotected: z.array(z.string()).optional(),
 });
 const rejoinedSchema = z.object({
   site: z.string(),
@@ -227,6 +228,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       ...(unchecked.length === 0 ? {} : { uncheckedVoters: Object.fromEntries(unchecked) }),
       ...(unverifiableRestart === undefined ? {} : { unverifiableRestart }),
       ...(restartedVoters === undefined ? {} : { restartedVoters }),
+      ...(epochRecord.unprotected === undefined ? {} : { unprotected: epochRecord.unprotected }),
     };
     if (!(await historyStore.recordOpened(entry, signal))) return;
     recordedEpoch = epoch;

@@ -1,7 +1,11 @@
 // Judges a request to rebuild the consensus store before anything has changed. Pure.
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { assessFailoverLoss, describeRestartedVoters } from "../../state-machine/data-loss/failover-loss.ts";
+import {
+  assessFailoverLoss,
+  describeRestartedVoters,
+  describeUnprotected,
+} from "../../state-machine/data-loss/failover-loss.ts";
 import { lastOpenedEpochAt } from "../../status/current-epoch.ts";
 import type { RebuildRefusal } from "../api/server.ts";
 
@@ -47,7 +51,10 @@ export function twoSiteLoss(
   ];
   // A rebuilt store has no published log positions, so the loss is either none or unknown, whatever the RPO objective.
   const inputs = { synchronousSet, logs, leaseRevision: null, publishedPositions: null, leaseSeenAtMs: 0 };
-  if (assessFailoverLoss(inputs, 0, 0).complete)
+  const { complete, unprotected } = assessFailoverLoss(inputs, 0, 0);
+  if (complete && unprotected !== undefined)
+    return { what: `unknown: ${describeUnprotected(unprotected)}`, needsLossAccepted: false };
+  if (complete)
     // An agent that has not read the store since it started cannot have seen its standby catch up.
     return recovery.voterRestarted === true || recovery.primaryship === null
       ? { what: `unknown: ${describeRestartedVoters([site])}`, needsLossAccepted: false }

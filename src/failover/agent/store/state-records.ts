@@ -43,6 +43,7 @@ const epochSchema = z.object({
   uncheckedVoters: z.record(z.string(), nonNegativeInt).optional(),
   unverifiableRestart: z.literal(true).optional(),
   restartedVoters: z.array(z.string()).optional(),
+  unprotected: z.array(z.string()).optional(),
   fromEpoch: nonNegativeInt.optional(),
   givenUp: nonNegativeInt.optional(),
   falseAlarms: nonNegativeInt.optional(),
@@ -53,6 +54,7 @@ const openedSchema = z.object({
   standbys: z.array(z.string()),
   acknowledgements: nonNegativeInt,
   bypassed: z.literal(true).optional(),
+  unprotected: z.array(z.string()).optional(),
   degraded: z.literal(true).optional(),
 });
 const controlSchema = z.object({ paused: z.boolean(), workflow: z.string().nullable() });

@@ -28,6 +28,7 @@ const lossAssessmentSchema = z.object({
   unreported: z.array(z.string()).optional(),
   restartedPrimary: z.object({ uncheckedVoters: z.array(z.string()) }).optional(),
   restartedVoters: z.array(z.string()).optional(),
+  unprotected: z.array(z.string()).optional(),
   leaseRevision: z.number().nullable(),
 });
 const recordSchema = z.object({

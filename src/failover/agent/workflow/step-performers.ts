@@ -72,6 +72,8 @@ export function siteOfStep(step: WorkflowStep): string | null {
   return "site" in step ? step.site : null;
 }
 
+const urgencyOf = ({ reason }: WorkflowRecord) => (reason === AGENT_STOPPING ? "unavoidable" : "optional");
+
 const STEP_MAX_MS = 15_000;
 const CHECKPOINT_MAX_MS = 3_600_000;
 const POLL_MS = 20;
@@ -167,8 +169,8 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     },
     checkpoint: {
       checkCompletion: epochSwapStep.checkCompletion,
-      perform: async (_step, { reason }) => {
-        const switchover = reason === AGENT_STOPPING ? "unavoidable" : "optional";
+      perform: async (_step, workflow) => {
+        const switchover = urgencyOf(workflow);
         const refusal = await awaitSwitchoverReady();
         if (refusal !== null) return { refused: refusal };
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
@@ -186,7 +188,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     },
     drain: {
       checkCompletion: epochSwapStep.checkCompletion,
-      perform: () => context.drain.begin(),
+      perform: (_step, workflow) => context.drain.begin(urgencyOf(workflow)),
     },
     release: {
       checkCompletion: (step, workflow) => releaseProof(step, workflow, decisions.state()) ?? notDone,

@@ -244,3 +244,13 @@ test("a restarted voter lets a failover proceed, but leaves the loss unknown unl
   assert.deepEqual(assess(1, standby("paris", 1_900)), [true, 0, undefined]);
   assert.deepEqual(assess(2), [true, 0, undefined]);
 });
+
+test("unprotected writes make the estimate unknown, but do not hold the failover back", () => {
+  const voters = { standbys: ["frankfurt", "london"], acknowledgements: 1 };
+  const assessment = judge(
+    { synchronousSet: { ...synchronousSet, ...voters, unprotected: ["role app"] } },
+    0,
+  );
+  assert.deepEqual([assessment.estimate.ms, assessment.complete, assessment.within], [null, true, true]);
+  assert.match(describeLoss(assessment), /is unknown: commits of role app do not wait/);
+});

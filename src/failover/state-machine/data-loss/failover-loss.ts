@@ -138,6 +138,7 @@ export function assessFailoverLoss(
   );
   const restartedPrimary = relianceOnRestartedPrimary(inputs, completeLogs);
   const restartedVoters = hasAllWrites ? relianceOnRestartedVoters(synchronousSet, completeLogs) : [];
+  const { unprotected } = synchronousSet;
   const isUnverified = restartedPrimary !== undefined || restartedVoters.length > 0;
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
@@ -184,7 +185,10 @@ export function assessFailoverLoss(
       name !== synchronousSet.primary && !logs.some(({ site, role }) => site === name && role !== "down"),
   );
   return {
-    estimate: isUnverified ? { ...estimate, ms: null, bytes: null } : estimate,
+    estimate:
+      isUnverified || (hasAllWrites && unprotected !== undefined)
+        ? { ...estimate, ms: null, bytes: null }
+        : estimate,
     allowedMs: rpoObjectiveMs,
     within: isWithinRpo,
     complete: hasAllWrites,
@@ -194,6 +198,7 @@ export function assessFailoverLoss(
     ...(unreported.length === 0 ? {} : { unreported }),
     ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
     ...(restartedVoters.length === 0 ? {} : { restartedVoters }),
+    ...(unprotected === undefined ? {} : { unprotected }),
     leaseRevision,
   };
 }
@@ -209,6 +214,16 @@ export function describeUncheckedRestart(uncheckedVoters: readonly string[]): st
 
 export const describeRestartedVoters = (voters: readonly string[]): string =>
   `${voters.join(", ")} restarted and had not caught up with the primary before it failed, so a rollback to a snapshot cannot be ruled out; if no disk was rolled back, every acknowledged write is kept`;
+
+/** Takes the names of `SynchronousSet.unprotected`. */
+export function describeUnprotected(names: readonly string[]): string {
+  const tables = names.filter((name) => name.startsWith("table "));
+  const committers = names.filter((name) => !tables.includes(name));
+  return [
+    ...(committers.length === 0 ? [] : [`commits of ${committers.join(", ")} do not wait for a standby`]),
+    ...(tables.length === 0 ? [] : [`replication does not protect the rows of ${tables.join(", ")}`]),
+  ].join(", and ");
+}
 
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
@@ -236,7 +251,10 @@ export function describeLoss({
   unreported = [],
   restartedPrimary,
   restartedVoters,
+  unprotected,
 }: LossAssessment): string {
+  if (hasAllWrites && unprotected !== undefined)
+    return `the data loss (RPO) is unknown: ${describeUnprotected(unprotected)}`;
   if (restartedVoters !== undefined)
     return `the data loss (RPO) is unknown: ${describeRestartedVoters(restartedVoters)}`;
   if (restartedPrimary !== undefined)
@@ -248,6 +266,7 @@ export function describeLoss({
       ? "the data loss (RPO) is unknown"
       : `up to ${Math.ceil(ms)} ms of acknowledged writes would be lost`;
   const details = [
+    ...(unprotected === undefined ? [] : [describeUnprotected(unprotected)]),
     ...rolledBack.map((site) => `${site} has lost flushed writes`),
     ...unreported.map((site) => `${site} has not reported its log`),
     ...(bytes === null || bytes === 0

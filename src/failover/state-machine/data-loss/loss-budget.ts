@@ -64,6 +64,8 @@ export interface LossAssessment {
   readonly restartedPrimary?: { readonly uncheckedVoters: readonly string[] } | undefined;
   /** Like `restartedPrimary`, if `complete` relies on voters that have restarted. Absent if there are none. */
   readonly restartedVoters?: readonly string[] | undefined;
+  /** From the synchronous set. As with `restartedPrimary`, the failover proceeds, but the estimate is unknown. */
+  readonly unprotected?: readonly string[] | undefined;
   readonly leaseRevision: number | null;
 }
 

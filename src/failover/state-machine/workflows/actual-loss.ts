@@ -3,6 +3,7 @@
 // A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
 // rollback can look like a crash. The count is therefore a lower bound, and a count of 0 proves nothing by itself.
 import { formatPlural } from "../../../core/text/quantities.ts";
+import { describeUnprotected } from "../data-loss/failover-loss.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 
 export interface LossFinding {
@@ -83,15 +84,18 @@ export function actualLossOf(
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
 ): LossFinding {
-  const { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters } = change;
+  const { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters, unprotected } = change;
   if (from === null) return unknownLoss("the previous primary was not recorded");
   const [ahead] = divergentStandbys(change, rejoins);
-  const noLoss = (evidence: string) =>
-    ahead === undefined
+  const noLoss = (evidence: string) => {
+    // A commit that was never flushed, or a row that was never logged, is in no log.
+    if (unprotected !== undefined) return unknownLoss(describeUnprotected(unprotected));
+    return ahead === undefined
       ? countedLoss(0, `none: ${evidence}`)
       : unknownLoss(
           `${ahead.site} had transactions that ${from} lacked, so ${from} may have been rolled back`,
         );
+  };
   if (from === to)
     return acceptedLoss === null
       ? noLoss("the same site became the primary again")
@@ -105,7 +109,7 @@ export function actualLossOf(
   const isLossExpected = !hasAllWrites || acceptedLoss !== null || restartedVoters !== undefined;
   const transactions = formatPlural(divergentMin, "transaction");
   if (divergentMin > 0)
-    return isLossExpected
+    return isLossExpected || unprotected !== undefined
       ? countedLoss(
           divergentMin,
           `at least ${transactions} existed only on ${from}, and any of them may have been acknowledged to a client: ${what}`,

@@ -14,6 +14,7 @@ export interface EpochOpenedRecord {
   readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
   readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
   readonly restartedVoters?: EpochRecord["restartedVoters"];
+  readonly unprotected?: EpochRecord["unprotected"];
 }
 
 /** Written by the primary once an application that it does not start itself has served, or has taken too long. */

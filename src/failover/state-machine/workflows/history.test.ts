@@ -452,3 +452,17 @@ test("an epoch that opens after its workflow ended with an error belongs to that
       assert.deepEqual(outcomesOf(kind, step, "rome"), [`${kind} failed 2`]);
   }
 });
+
+test("a failover from a primary with unprotected writes is never shown as lossless", () => {
+  const entryAfter = (divergent: number) =>
+    failoverHistory({
+      workflows: [],
+      openedEpochs: [opened(1, "paris", null), opened(2, "london", "paris", { unprotected: ["role app"] })],
+      rejoins: [returned("paris", 2, divergent)],
+    }).at(-1) ?? assert.fail();
+  const doubt = "commits of role app do not wait for a standby";
+  const { predictedLoss, reallyLost, lossUnknownBecause } = entryAfter(0);
+  assert.deepEqual(predictedLoss, { ms: null, bytes: null, words: `unknown: ${doubt}` });
+  assert.deepEqual([reallyLost, lossUnknownBecause], [null, doubt]);
+  assert.equal(entryAfter(100).reallyLost?.transactions, 100);
+});

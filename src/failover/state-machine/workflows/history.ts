@@ -15,6 +15,7 @@ import {
   describeLoss,
   describeRestartedVoters,
   describeUncheckedRestart,
+  describeUnprotected,
 } from "../data-loss/failover-loss.ts";
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import {
@@ -135,7 +136,7 @@ function withRejoins(
   change: EpochChange | null,
   rejoins: readonly RejoinRecord[],
 ): FailoverHistoryEntry {
-  const checked = withRestartChecks(entry, change, rejoins);
+  const checked = withRestartChecks(withUnprotectedWrites(entry, change), change, rejoins);
   if (checked.reallyLost !== null || change?.from == null) return checked;
   const { from, to, fromEpoch, epoch } = change;
   const rejoin = from === to ? undefined : rejoinAfter(rejoins, from, fromEpoch, epoch);
@@ -144,6 +145,15 @@ function withRejoins(
     ...divergentStandbys(change, rejoins),
   ];
   return { ...checked, steps: [...checked.steps, ...found.map(rejoinStep)] };
+}
+
+function withUnprotectedWrites(
+  entry: FailoverHistoryEntry,
+  change: EpochChange | null,
+): FailoverHistoryEntry {
+  if (change?.unprotected === undefined || entry.predictedLoss?.ms !== 0) return entry;
+  const words = `unknown: ${describeUnprotected(change.unprotected)}`;
+  return { ...entry, predictedLoss: { ms: null, bytes: null, words } };
 }
 
 /** A restarted site may have been rolled back, which at most the unchecked voters can show (restarted-primary.ts). */

@@ -247,8 +247,8 @@ export function attachVolumeMember(
 
   /** Clients are refused during a drain, so faster replication lets the other site catch up completely. */
   const withFastReplication = ({ begin, end }: EngineDrain): EngineDrain => ({
-    async begin(withinMs, signal) {
-      const outcome = await unknownIfDiskGone(member.name, begin(withinMs, signal));
+    async begin(withinMs, signal, switchover) {
+      const outcome = await unknownIfDiskGone(member.name, begin(withinMs, signal, switchover));
       // oxlint-disable-next-line outlast/no-discarded-error -- An unresponsive volume host cannot hand over anyway.
       await callVolumeHost(directory, "hurry", {}, signal).catch(() => null);
       return outcome;

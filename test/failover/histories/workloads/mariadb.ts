@@ -105,7 +105,7 @@ export const MARIADB_WORKLOAD: Workload = {
   },
   changePlan: (plan) => ({
     ...plan,
-    workload: { ...plan.workload, databases: "yours" },
+    workload: { ...plan.workload, databases: "yours", expendable: ["table shop.*"] },
     balancer: { ...plan.balancer, port: MARIADB_PORTS.readWrite },
   }),
   async open(cluster, primary, random) {

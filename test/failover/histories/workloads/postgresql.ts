@@ -121,7 +121,10 @@ export const POSTGRESQL_WORKLOAD: Workload = {
     const options = { cacheDirectory: defaultCacheDirectory(), progress };
     orThrow(await provisionPostgresql(version, AbortSignal.timeout(PROVISION_MAX_MS), options));
   },
-  changePlan: withUserDatabases,
+  changePlan(plan) {
+    const changed = withUserDatabases(plan);
+    return { ...changed, workload: { ...changed.workload, expendable: ["table shop.*"] } }; // some changes create unlogged tables
+  },
   async open(cluster, primary, random) {
     const { directory, agents } = cluster;
     const locally = (site: RigSiteName, text: string, database = "shop") =>

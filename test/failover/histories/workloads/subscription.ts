@@ -38,7 +38,7 @@ export async function subscriptionHazard(
   );
 
   const isReported = async () =>
-    findingsOf(await cluster.status()).some((line) => line.includes(`subscription ${NAME} confirms`));
+    findingsOf(await cluster.status()).some((line) => line.includes(`subscription ${NAME} do not wait`));
   await until("status reports the subscription", WITHIN_MS, isReported, STATUS_INTERVAL_MS);
   await run(primary, `alter subscription ${NAME} set (synchronous_commit = on)`);
   await until("the remedy ends the report", WITHIN_MS, async () => !(await isReported()), STATUS_INTERVAL_MS);

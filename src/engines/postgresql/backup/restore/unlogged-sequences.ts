@@ -4,27 +4,15 @@
 // so the copy is a page of zeros. PostgreSQL fixed this in commit 8e684ce11dda, "Fix unlogged sequence corruption after standby promotion".
 // 15.18 has the bug, and 18.6 does not.
 import { constants, open, readFile } from "node:fs/promises";
-import { join } from "node:path";
-import { listDirectory, fileSize } from "../../../../platform/runtime/files/files.ts";
+import { fileSize } from "../../../../platform/runtime/files/files.ts";
+import { unloggedRelationFiles } from "../../data/init-forks.ts";
 
-const INIT_FORK = /^(\d+)_init$/;
 /** A sequence has one page, and this is the largest page size. */
 const PAGE_MAX_BYTES = 32_768;
 
-async function entriesOf(directories: readonly string[], pattern: RegExp): Promise<string[]> {
-  const paths: string[] = [];
-  for (const directory of directories)
-    for (const name of await listDirectory(directory))
-      if (pattern.test(name)) paths.push(join(directory, name));
-  return paths;
-}
-
 async function zeroedMainForks(data: string): Promise<string[]> {
-  const tablespaces = await entriesOf(await entriesOf([join(data, "pg_tblspc")], /^\d+$/), /^PG_/);
-  const databases = await entriesOf([join(data, "base"), ...tablespaces], /^\d+$/);
   const zeroed: string[] = [];
-  for (const initFork of await entriesOf(databases, INIT_FORK)) {
-    const file = initFork.replace(/_init$/, "");
+  for (const file of await unloggedRelationFiles(data)) {
     const bytes = (await fileSize(file)) ?? 0;
     if (bytes > 0 && bytes <= PAGE_MAX_BYTES && (await readFile(file)).every((byte) => byte === 0))
       zeroed.push(file);
