@@ -1226,7 +1226,7 @@ spec:
                       description: "`true` states that another tool takes the backups, or that the data needs none. It excludes the other keys of this section. Default: `false`."
                     source:
                       type: string
-                      description: The URL of the database to back up, without a password. The scheme is `postgres`, `postgresql`, `mysql`, `mariadb`, `etcd`, `etcds` or `file`.
+                      description: "The URL of the database to back up, without a password. The scheme is `postgres`, `postgresql`, `mysql`, `mariadb`, `etcd`, `etcds` or `file`. Default: for PostgreSQL, the plan's own primary, and the scheduler then initialises the repository; required otherwise."
                       pattern: ^[a-zA-Z][a-zA-Z0-9+]*:\/\/\S+$
                       not:
                         pattern: ^[^/]*\/\/[^/@]*:[^/@]*@
@@ -1236,7 +1236,7 @@ spec:
                       pattern: \S
                     passwordFile:
                       type: string
-                      description: The absolute path of the file with the repository's encryption password. Backups cannot be restored without this password.
+                      description: "The absolute path of the file with the repository's encryption password. Backups cannot be restored without this password. Default: a password that is derived from the join token."
                       pattern: ^\/.
                     credentialsFile:
                       type: string
@@ -1300,15 +1300,12 @@ spec:
                           maximum: 36500
                     restoreTest:
                       type: object
-                      description: "Periodically restores a backup to a temporary location and validates it. Default: no scheduled restore tests."
+                      description: "Periodically restores a backup to a temporary location and validates it. Default: every `7d`; none for a workload that release 0.1.0 has backed up."
                       properties:
                         every:
                           type: string
-                          description: The interval between restore tests.
-                          pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
-                          allOf:
-                            - pattern: ^(?:.*[1-9])
-                            - pattern: ^(?:\s*\d)
+                          description: The interval between restore tests, or `never`.
+                          pattern: ^never$|[1-9]
                         queries:
                           type: array
                           description: 'Validation queries to run on the restored database, each as `"DATABASE: QUERY"`. The test fails if a query fails or returns nothing, false or 0. Default: none.'
@@ -1324,6 +1321,9 @@ spec:
                       x-kubernetes-validations:
                         - rule: "!(has(self.queries) && has(self.ask))"
                           message: '"ask" is an alias of "queries", and both are set: remove one of them'
+                    verifyData:
+                      type: boolean
+                      description: "Reads a thirtieth of the repository's data every day, so that corruption is found within 30 days. Default: `true`; `false` for a workload that release 0.1.0 has backed up."
                     with:
                       type: array
                       description: "Up to 20 related databases or directories, which are backed up to the same repository and restored to the same point in time. Default: none."
@@ -1413,11 +1413,8 @@ spec:
                       properties:
                         every:
                           type: string
-                          description: The interval between restore tests.
-                          pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
-                          allOf:
-                            - pattern: ^(?:.*[1-9])
-                            - pattern: ^(?:\s*\d)
+                          description: The interval between restore tests, or `never`.
+                          pattern: ^never$|[1-9]
                         queries:
                           type: array
                           description: 'Validation queries to run on the restored database, each as `"DATABASE: QUERY"`. The test fails if a query fails or returns nothing, false or 0. Default: none.'

@@ -21,8 +21,10 @@ export const isExternalLocation = (location: RepositoryLocation): location is Ex
 
 export interface RepositorySpec {
   readonly storage: RepositoryLocation;
-  /** Holds the encryption password. Without it, the backups in the repository cannot be read. */
+  /** Holds the encryption password, without which no backup can be read. If empty, the password is derived from the join token. */
   readonly passwordFile: string;
+  /** The directory of that token. If absent, it is the token that this process has loaded. */
+  readonly tokenDirectory?: string;
 }
 
 /** Archive batches per RPO interval, which allows for the time that storing a batch takes. */
@@ -34,15 +36,18 @@ export type BackupSchedule =
   | { readonly kind: "cron"; readonly pattern: string; readonly timeZone: string };
 
 export interface BackupSpec extends RepositorySpec {
-  /** The database's address, without its password. */
-  readonly source: string;
+  /** The database's address, without its password. Null for the plan's own server at the primary's site. */
+  readonly source: string | null;
   /** The schedule of base backups. */
   readonly schedule: BackupSchedule;
   /** The RPO objective: the maximum age of the newest data in the repository. */
   readonly recoveryPointMs: number;
   readonly keep: RetentionPolicy;
-  /** The scheduled restore test, or null if there is none. */
+  /** The restore test that the plan schedules. If null, the default applies unless `hasTestsOff`. */
   readonly proof: RestoreTestSpec | null;
+  readonly hasTestsOff?: true;
+  /** Whether a part of the repository's data is read every day. If absent, the default applies. */
+  readonly verifiesData?: boolean;
   /** Related sources that share the repository and are restored to the same point in time, if any. */
   readonly with?: readonly RelatedBackupSource[];
   /** The failure domain that holds the repository: a site of the plan, or any region. Only `outlast check` uses it. */
@@ -52,9 +57,9 @@ export interface BackupSpec extends RepositorySpec {
 }
 
 /** A related backup source, identified only by its address. */
-export interface RelatedBackupSource
-  extends Pick<BackupSpec, "source" | "schedule" | "recoveryPointMs" | "proof"> {
+export interface RelatedBackupSource extends Pick<BackupSpec, "schedule" | "recoveryPointMs" | "proof"> {
   readonly name: string;
+  readonly source: string;
   /** The members that must be restored first. */
   readonly after: readonly string[];
 }
@@ -197,6 +202,8 @@ export interface BackupRecord {
   readonly config?: string | null;
   /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */
   readonly failed?: string | null;
+  /** Base backup: release 0.1.0 never backed up this workload, so restore tests and data reads are on by default. */
+  readonly verifiesByDefault?: true;
 }
 
 /** `BackupRecord.storedTables` if no archiver has been able to list them. */

@@ -176,9 +176,9 @@ const queriesOf = (restoreTest: BackupSpec["proof"]): string[] =>
 
 function backupOf({ storage: repository, proof: restoreTest, with: companions = [], ...backup }: BackupSpec) {
   return {
-    source: backup.source,
+    ...(backup.source === null ? {} : { source: backup.source }),
     repository: formatRepositoryLocation(repository),
-    passwordFile: backup.passwordFile,
+    ...(backup.passwordFile === "" ? {} : { passwordFile: backup.passwordFile }),
     ...(repository.kind === "s3" && repository.credentialsFile !== null
       ? { credentialsFile: repository.credentialsFile }
       : {}),
@@ -188,6 +188,8 @@ function backupOf({ storage: repository, proof: restoreTest, with: companions = 
       : { bandwidth: formatBandwidth(backup.bandwidthBitsPerSecond) }),
     ...timesOf(backup),
     keep: backup.keep,
+    ...(backup.verifiesData === undefined ? {} : { verifyData: backup.verifiesData }),
+    ...(backup.hasTestsOff === true ? { proof: { every: "never" } } : {}),
     ...(restoreTest === null
       ? {}
       : {

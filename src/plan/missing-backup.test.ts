@@ -32,3 +32,21 @@ test("external backups start no scheduler, survive formatting, and exclude a rep
     ["spec.backup.repository"],
   );
 });
+
+test("only PostgreSQL with a join token needs nothing but the repository", () => {
+  const backup = { repository: "/mnt/backups", restoreTest: { every: "never" }, verifyData: false };
+  const plan = planWith({ backup });
+  assert.partialDeepStrictEqual(plan.backup, {
+    source: null,
+    passwordFile: "",
+    proof: null,
+    hasTestsOff: true,
+  });
+  assert.deepEqual(parsePlan(formatPlan(plan), "plan.yaml"), { plan, findings: [] });
+  const errors = (keys: object) =>
+    parsedWith({ backup, ...keys })
+      .findings.map(({ message }) => message)
+      .join();
+  assert.match(errors({ workload: { engine: "mariadb", databases: "yours" } }), /"source" is missing/);
+  assert.match(errors({ certificates: "none" }), /"passwordFile" is missing/);
+});

@@ -82,7 +82,9 @@ function toMtbf({ mtbf }: PlanDocument["spec"]): Pick<Plan, "mtbfMs"> {
 }
 
 function toBackup(written: BackupDocument): BackupSpec {
-  const { repository = "", credentialsFile, passwordFile = "", source = "", restoreTest } = written;
+  const { repository = "", credentialsFile, passwordFile = "", source = null, verifyData } = written;
+  const hasTestsOff = written.restoreTest?.every === "never";
+  const restoreTest = hasTestsOff ? undefined : written.restoreTest;
   const companions = written.with.map((each) => ({
     name: each.name,
     after: each.after,
@@ -98,8 +100,10 @@ function toBackup(written: BackupDocument): BackupSpec {
     storage: requireParsed(parseRepositoryLocation(repository, credentialsFile ?? null)),
     passwordFile,
     schedule: toBackupSchedule(written),
-    recoveryPointMs: backupRpoMs({ ...written, source }),
+    recoveryPointMs: backupRpoMs(written),
     keep: written.keep,
+    ...(hasTestsOff ? { hasTestsOff } : {}),
+    ...(verifyData === undefined ? {} : { verifiesData: verifyData }),
     ...toRepositoryLocation(written),
     ...(written.bandwidth === undefined
       ? {}

@@ -26,10 +26,16 @@ const CASES: Readonly<Record<string, readonly [line: string, output: RegExp]>> =
   "restore --at": [`${RESTORE} % '2026-01-31 08:15+01'`, /recovery target: 2026-01-31T07:15/],
   "restore --before-mistake": [`${RESTORE} % 'shop: select true' --xid 7`, /at: --xid, --target-query/],
   "restore --ask": [`${RESTORE} % nonsense`, /"nonsense" does not specify a database/],
-  "backup run --ask": [`${FILES} % 'shop: select 1'`, /validation queries need a restore test/],
+  "backup run --ask": [
+    `${FILES} --restore-test-every never % 'shop: select 1'`,
+    /validation queries need a restore test/,
+  ],
   "backup run --recovery-point": [`${FILES} %=5s`, /RPO|recovery point/],
   "backup run --prove-every": ["backup run % 1d", /no repository was specified/],
-  "backup run --folder": [`${STANZA} % ${directory}`, /no restore tests are scheduled/],
+  "backup run --folder": [
+    `${STANZA} --restore-test-every never % ${directory}`,
+    /no restore tests are scheduled/,
+  ],
   "backup status --recovery-point": ["backup status % 5m", /no repository was specified/],
   "backup status --prove-every": ["backup status % 1d", /no repository was specified/],
   "certificates make": [`certificates % ${ISSUE} --user ada`, /--user requires --roles/],

@@ -46,7 +46,8 @@ test("-f - prints only the plan on standard output", async (t) => {
   const cwd = await emptyDirectory(t);
   const { code, stdout, stderr } = await run(cwd, "init", ...COMPLETE, "-f", "-");
   assert.deepEqual([code, await readdir(cwd)], [0, []]);
-  assert.ok("plan" in parsePlan(stdout, "-"), stdout);
+  const parsed = parsePlan(stdout, "-");
+  assert.ok("plan" in parsed && parsed.plan.backup !== undefined, stdout);
   assert.match(stderr, /^Printed the plan:/m);
   assert.equal((await run(cwd, "init", ...COMPLETE, "-f", "-", "-o", "json")).code, 2);
 });

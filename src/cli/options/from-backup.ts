@@ -7,7 +7,7 @@ import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { driverEnvironment } from "../../platform/runtime/directories.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { loadRehearsal } from "../../verify/rehearsal/load.ts";
-import { rehearsalOfRepository } from "../../verify/rehearsal/single-backup.ts";
+import { rehearsalOfRepository, withTokenDirectory } from "../../verify/rehearsal/single-backup.ts";
 import type { RehearsalSpec } from "../../verify/rehearsal/spec.ts";
 import type { DrillSeriesOptions } from "../../verify/sessions/drill-series.ts";
 import { invalidLocationError } from "./repository.ts";
@@ -31,10 +31,10 @@ export async function rehearsalOf(source: string | true, { name, backup }: Plan)
 
 export const userDataOf = async (
   source: string | true,
-  { directory }: { readonly directory: string },
+  { directory, certificates }: { readonly directory: string; readonly certificates: string },
   plan: Plan,
   signal: AbortSignal,
 ): Promise<DrillSeriesOptions["userData"]> => ({
-  rehearsal: await rehearsalOf(source, plan),
+  rehearsal: withTokenDirectory(await rehearsalOf(source, plan), certificates),
   context: { ...driverEnvironment(), signal, clock, progress: printProgress, directory: resolve(directory) },
 });

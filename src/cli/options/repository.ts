@@ -10,7 +10,7 @@ import {
 import { definiteError, type OutlastError, usageError } from "../../core/outcome.ts";
 import { loadPlan } from "../../plan/load.ts";
 import type { BackupSelection } from "../../storage/backup/selection.ts";
-import { PLAN_VARIABLE } from "./shared.ts";
+import { certificatesOption, PLAN_VARIABLE } from "./shared.ts";
 import { parseTimeOption } from "./time.ts";
 
 export interface RepositoryOptions {
@@ -18,6 +18,7 @@ export interface RepositoryOptions {
   readonly repository?: string;
   readonly passwordFile?: string;
   readonly credentialsFile?: string;
+  readonly certificates?: string;
   readonly workload?: string;
   /** A cut-off time, or true for none. */
   readonly withDeleted?: string | true;
@@ -29,12 +30,14 @@ export const repositoryOptions = (): Option[] => [
     "--repository <location>",
     `repository location, overriding the plan: ${REPOSITORY_LOCATION_FORMS}`,
   ).env("OUTLAST_REPOSITORY"),
-  new Option("--password-file <file>", "file with the repository password").env(
-    "OUTLAST_REPOSITORY_PASSWORD_FILE",
-  ),
+  new Option(
+    "--password-file <file>",
+    "file with the repository password (default: from the plan, or derived from the join token)",
+  ).env("OUTLAST_REPOSITORY_PASSWORD_FILE"),
   new Option("--credentials-file <file>", "AWS credentials file, for an S3 repository").env(
     "AWS_SHARED_CREDENTIALS_FILE",
   ),
+  certificatesOption(),
   new Option("--workload <name>", "the database's name in the repository (default: the plan's name)"),
 ];
 
@@ -47,14 +50,12 @@ export const deletedOption = (): Option =>
 
 /** Command-line options override the plan. Throws (exit 2) if neither specifies a repository. */
 export async function selectBackups(options: RepositoryOptions): Promise<BackupSelection> {
-  const hasRepository =
-    options.repository !== undefined &&
-    (options.passwordFile !== undefined || /^\s*(?:pgbackrest|barman):/.test(options.repository));
+  const hasRepository = options.repository !== undefined;
   if (options.file === undefined && !hasRepository)
     throw usageError(
       "no repository was specified",
       "the command line",
-      "give a plan with -f, or both --repository and --password-file",
+      "give a plan with -f, or --repository",
     );
   const plan = options.file === undefined ? null : await loadPlan(options.file);
   const backup = plan?.backup ?? null;
@@ -70,12 +71,14 @@ export async function selectBackups(options: RepositoryOptions): Promise<BackupS
   const workload = options.workload ?? plan?.name ?? null;
   return {
     group,
+    ...(plan === null ? {} : { siteAddresses: plan.sites.flatMap(({ address }) => address ?? []) }),
     ...(plan?.proof === undefined
       ? {}
       : { proofRecords: { name: plan.name, location: plan.proof.location } }),
     repository: {
       storage: selectLocation(options, backup),
       passwordFile: options.passwordFile ?? backup?.passwordFile ?? "",
+      ...(options.certificates === undefined ? {} : { tokenDirectory: options.certificates }),
     },
     workload,
     backup: group.find(({ name }) => name === workload)?.backup ?? backup,

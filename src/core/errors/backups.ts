@@ -128,11 +128,19 @@ export const BACKUP_ERRORS = {
     remedy:
       "Take the backup again. If the same file is reported, it is corrupt on disk: recover from an earlier backup or fail over to a standby.",
   },
+  BACKUP_NOT_VERIFIED: {
+    exitCodes: [],
+    meaning:
+      "A warning: nothing schedules restore tests, or reads the repository's data back. Both are off by default for a workload that release 0.1.0, pgBackRest or Barman has backed up.",
+    remedy:
+      "Set spec.backup.restoreTest and spec.backup.verifyData, or give --restore-test-every and --verify-data to `outlast backup run`.",
+  },
   BACKUP_PASSWORD_MISSING: {
     exitCodes: [2],
-    meaning: "The repository's password file does not exist, is empty or cannot be read.",
+    meaning:
+      "The repository's password file does not exist, is empty or cannot be read. Without a password file, the join token is missing.",
     remedy:
-      "Provide the password that the repository was initialised with, in a file that the command's user can read. For a new repository, generate one with `openssl rand -base64 30` and keep a copy off site.",
+      "Provide the join token, or the password that the repository was initialised with, in a file that the command's user can read. For a new repository, generate one with `openssl rand -base64 30` and keep a copy off site.",
   },
   BACKUP_POINT_TOO_SHORT: {
     exitCodes: [2],
@@ -226,6 +234,12 @@ export const BACKUP_ERRORS = {
       "The plan has no backups. A new workload with your own data is refused, status warns about an existing one, and a backup command has no repository.",
     remedy:
       "Add spec.backup.repository to the plan, or set spec.backup.external if another tool takes the backups. A backup command also accepts --repository and --password-file.",
+  },
+  RESTORE_TEST_NO_SPACE: {
+    exitCodes: [4],
+    meaning:
+      "A restore test was not started, because it would leave less than a tenth of its file system, or 10 GB if that is less, for the database and the spool.",
+    remedy: "Free disk space, or put the scheduler's work directory (--work-dir) on another file system.",
   },
   NO_VERSIONS: {
     exitCodes: [2],

@@ -30,7 +30,7 @@ export function remainingSlotWarnings({ services }: InstallRecord, planText: str
   if (backup === undefined || isExternalLocation(backup.storage)) return [];
   const ownHosts = [balancer.hostname, ...sites.map(({ address }) => address)];
   return [backup, ...(backup.with ?? [])]
-    .flatMap(({ source }) => validUrl(source) ?? [])
+    .flatMap(({ source }) => (source === null ? [] : (validUrl(source) ?? [])))
     .filter(({ scheme }) => backupSchemesOf("postgresql").includes(scheme))
     .filter(({ hosts }) => !hosts.some(({ host }) => ownHosts.includes(host)))
     .map(

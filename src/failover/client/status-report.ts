@@ -1,7 +1,13 @@
 // Combines a workload's status with that of its backups, and decides whether it is healthy and whether it has changed.
 import type { MetricSample } from "../../core/api/metrics-text.ts";
-import type { ExitCode } from "../../core/outcome.ts";
-import { type Problem, problemSamples, problemsExitCode, worstFirst } from "../../core/problem.ts";
+import type { ExitCode, Failure } from "../../core/outcome.ts";
+import {
+  type Problem,
+  problemFromFailure,
+  problemSamples,
+  problemsExitCode,
+  worstFirst,
+} from "../../core/problem.ts";
 import { pollUntil } from "../../platform/runtime/poll.ts";
 import { backupProblems, type PlanBackupStatus } from "../../storage/backup/output/plan-backup-status.ts";
 import { workloadProblems } from "../status/problems.ts";
@@ -16,6 +22,8 @@ export interface StatusReport {
   readonly status: WorkloadStatus;
   /** Null if the plan has no backups. */
   readonly backups: PlanBackupStatus | null;
+  /** Why the plan should have backups. Absent or null if it has them, or needs none. */
+  readonly missingBackup?: Failure | null;
   /** Absent or null if the plan keeps no proof records. */
   readonly proof?: ProofStatus | null;
   /** Absent or null unless a failover began the current epoch. */
@@ -33,8 +41,10 @@ export const BACKUPS_NOT_READ: PlanBackupStatus = {
   },
 };
 
-const ofBackups = ({ backups }: StatusReport): readonly Problem[] =>
-  backups === null ? [] : backupProblems(backups);
+const ofBackups = ({ backups, missingBackup }: StatusReport): readonly Problem[] => [
+  ...(backups === null ? [] : backupProblems(backups)),
+  ...(missingBackup == null ? [] : [problemFromFailure("warning", missingBackup)]),
+];
 
 export const reportProblems = (report: StatusReport): Problem[] =>
   worstFirst([...workloadProblems(report.status), ...ofBackups(report), ...(report.proof?.problems ?? [])]);

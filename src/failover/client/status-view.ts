@@ -40,11 +40,12 @@ const documentOf = (
 export const workloadView = ({
   status,
   backups,
+  missingBackup = null,
   proof = null,
   lastFailover = null,
 }: StatusReport): StatusView => ({
   text: [
-    ...statusLines(status, reportProblems({ status, backups, proof })),
+    ...statusLines(status, reportProblems({ status, backups, missingBackup, proof })),
     ...(lastFailover === null
       ? []
       : [`  data loss when epoch ${lastFailover.epoch} began: ${lastFailover.message}`]),
@@ -52,7 +53,7 @@ export const workloadView = ({
     ...(proof === null ? [] : formatProofStatus(proof)),
   ].join("\n"),
   document: documentOf("WorkloadStatus", status, {
-    problems: reportProblems({ status, backups, proof }).map(problemJson),
+    problems: reportProblems({ status, backups, missingBackup, proof }).map(problemJson),
     ...(backups === null ? {} : { backups: "unknown" in backups ? backups : backupGroupStatusJson(backups) }),
     ...(proof === null ? {} : { proofRecords: withJsonProblems(proof) }),
     ...(lastFailover === null ? {} : { lastFailover }),

@@ -14,7 +14,7 @@ const transferMs = (bytes: number, bitsPerSecond: number): number => (bytes * 8_
 /** Null if the plan has no backups, or does not state their bandwidth. */
 function backupTraffic({ backup, workload }: Plan) {
   if (backup?.bandwidthBitsPerSecond === undefined) return null;
-  const archivesLog = !hasNoLogArchive(backup.source.trim().split(":")[0]?.toLowerCase() ?? "");
+  const archivesLog = !hasNoLogArchive(backup.source?.trim().split(":")[0]?.toLowerCase() ?? "");
   return {
     bandwidth: backup.bandwidthBitsPerSecond,
     archivesLog,

@@ -12,12 +12,14 @@ export const BACKUP_KEYS: KeyDescriptions = {
   ),
   "spec.backup.source": keyDescription(
     "The URL of the database to back up, without a password. The scheme is `postgres`, `postgresql`, `mysql`, `mariadb`, `etcd`, `etcds` or `file`.",
+    "for PostgreSQL, the plan's own primary, and the scheduler then initialises the repository; required otherwise",
   ),
   "spec.backup.repository": keyDescription(
     "Where backups are stored: `/DIRECTORY`, `sftp:USER@HOST:/DIRECTORY` or `s3:https://HOST/BUCKET/PREFIX`. Keep it outside the sites that it protects.",
   ),
   "spec.backup.passwordFile": keyDescription(
     "The absolute path of the file with the repository's encryption password. Backups cannot be restored without this password.",
+    "a password that is derived from the join token",
   ),
   "spec.backup.credentialsFile": keyDescription("The absolute path of the file with the S3 access keys."),
   "spec.backup.location": keyDescription(
@@ -54,12 +56,16 @@ export const BACKUP_KEYS: KeyDescriptions = {
   "spec.backup.keep.days": keyDescription("Keep the backups of this many days."),
   "spec.backup.restoreTest": keyDescription(
     "Periodically restores a backup to a temporary location and validates it.",
-    "no scheduled restore tests",
+    "every `7d`; none for a workload that release 0.1.0 has backed up",
   ),
-  "spec.backup.restoreTest.every": keyDescription("The interval between restore tests."),
+  "spec.backup.restoreTest.every": keyDescription("The interval between restore tests, or `never`."),
   "spec.backup.restoreTest.queries": keyDescription(
     'Validation queries to run on the restored database, each as `"DATABASE: QUERY"`. The test fails if a query fails or returns nothing, false or 0.',
     "none",
+  ),
+  "spec.backup.verifyData": keyDescription(
+    "Reads a thirtieth of the repository's data every day, so that corruption is found within 30 days.",
+    "`true`; `false` for a workload that release 0.1.0 has backed up",
   ),
   "spec.backup.with": keyDescription(
     "Up to 20 related databases or directories, which are backed up to the same repository and restored to the same point in time.",

@@ -2,7 +2,9 @@
 // Comments are attached to the YAML document, so no text in them can become part of the plan. Pure.
 import { Document, isCollection, isMap, isNode, isScalar, isSeq, parse } from "yaml";
 import type { Plan } from "../../core/plan/plan.ts";
+import { backupSchemesOf } from "../../storage/backup/drivers.ts";
 import { formatPlan } from "../format.ts";
+import { missingBackup } from "../missing-backup.ts";
 import { parsePlan } from "../parse.ts";
 import { respellKeys } from "../schema/aliases.ts";
 
@@ -48,7 +50,8 @@ const COMMENTS: Readonly<Record<string, string>> = {
   "balancer.hostname": "replace with the name that clients connect to",
   "balancer.health": "a site is down after `fall` failed checks",
   "backup.source": "replace with your server; the password does not belong here",
-  "backup.repository": "replace with a location outside all sites",
+  "backup.repository":
+    "replace with a location outside all sites; if another tool takes the backups, write only external: true",
   "backup.every": "between base backups",
   "backup.rpo": "the maximum age of the newest data in the repository",
 };
@@ -80,7 +83,7 @@ function addComment(document: Document, key: string, text: string): void {
 }
 
 /** Returns `plan` unchanged if its engine or strategy does not support the value. */
-function withValueIfValid(plan: Plan, key: string, value: string): Plan {
+function withValueIfValid(plan: Plan, key: string, value: string | object): Plan {
   const document = new Document(parse(formatPlan(plan)));
   document.setIn(pathOf(key), value);
   document.deleteIn(pathOf("balancer.port"));
@@ -91,6 +94,20 @@ function withValueIfValid(plan: Plan, key: string, value: string): Plan {
 /** Adds `databases: yours` and `certificates: required`, each if the engine and strategy support it. */
 export const withUserDatabasesAndTls = (plan: Plan): Plan =>
   withValueIfValid(withValueIfValid(plan, "workload.databases", "yours"), "certificates", "required");
+
+/** Adds the backups that the user's own data needs. PostgreSQL with a join token needs only the repository. */
+export function withBackups(plan: Plan): Plan {
+  if (missingBackup(plan) === null) return plan;
+  const { name, workload, balancer, certificates } = plan;
+  const [scheme] = backupSchemesOf(workload.engine);
+  if (scheme === undefined) return plan;
+  return withValueIfValid(plan, "backup", {
+    ...(workload.engine === "postgresql" ? {} : { source: `${scheme}://backup@${balancer.hostname}` }),
+    repository: `sftp:backup@vault.example.test:/${name}`,
+    ...(certificates === "required" ? {} : { passwordFile: "/etc/outlast/backup.password" }),
+    restoreTest: {},
+  });
+}
 
 export function commentedPlan(plan: Plan, { header = [], links = [] }: PlanComments = {}): string {
   // kubectl and Ansible read YAML 1.1, in which an unquoted name such as no or on is a boolean.

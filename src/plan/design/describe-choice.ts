@@ -14,7 +14,7 @@ import {
   type VariantFigures,
   type VariantVerdict,
 } from "./choose.ts";
-import { commentedPlan, printable } from "./commented-plan.ts";
+import { commentedPlan, printable, withBackups } from "./commented-plan.ts";
 import { KILOMETRE_RULE } from "./distances.ts";
 import { STANDARD_OUTPUT } from "./plan-file.ts";
 import type { Requirements } from "./requirements.ts";
@@ -158,7 +158,7 @@ export function planText(chosen: ChosenPlan, report: InitReport): string {
       requirements.distances.find((each) => each.between.join() === between.join()) ?? {};
     return kilometres === null ? null : `estimated from ${kilometres} km: ${KILOMETRE_RULE}`;
   });
-  return commentedPlan(chosen.plan, { header, links });
+  return commentedPlan(withBackups(chosen.plan), { header, links });
 }
 
 function nextCommands({ plan, estimate }: ChosenPlan, file: string): string[] {

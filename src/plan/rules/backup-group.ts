@@ -1,4 +1,4 @@
-// Validates sources that are backed up together: their names must be unique, and a restore order must exist.
+// Validates the backups' sources and password. Sources that are backed up together need unique names and a restore order.
 import { backupGroupOf, inDependencyOrder } from "../../core/backup.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { RuleViolation } from "../../core/plan/violation.ts";
@@ -9,7 +9,26 @@ const error = (at: readonly (string | number)[], message: string): RuleViolation
   message,
 });
 
-export function backupGroupRules({ name, backup }: Plan): RuleViolation[] {
+function missingKeyRules({ backup, workload, certificates }: Plan): RuleViolation[] {
+  const messages = [
+    backup?.source === null &&
+      workload.engine !== "postgresql" &&
+      `"source" is missing: only PostgreSQL is backed up without the database's URL`,
+    backup?.passwordFile === "" &&
+      certificates === "none" &&
+      '"passwordFile" is missing: with certificates: none, there is no join token to derive the password from',
+  ];
+  return messages.flatMap((message) =>
+    message === false ? [] : [{ level: "error", path: ["spec", "backup"], message } as const],
+  );
+}
+
+export const backupGroupRules = (plan: Plan): RuleViolation[] => [
+  ...missingKeyRules(plan),
+  ...relatedSourceRules(plan),
+];
+
+function relatedSourceRules({ name, backup }: Plan): RuleViolation[] {
   if (backup?.with === undefined) return [];
   const members = backupGroupOf(name, backup);
   const names = members.map((member) => member.name);

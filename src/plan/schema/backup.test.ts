@@ -9,9 +9,7 @@ const refused = (written: object): string[] =>
   read(written).error?.issues.map(({ path, message }) => `${path.join(".")}: ${message}`) ?? [];
 const pointHours = (written: object): number => {
   const { data, error } = read(written);
-  return data === undefined
-    ? assert.fail(String(error))
-    : backupRpoMs({ ...data, source: data.source ?? "" }) / HOUR;
+  return data === undefined ? assert.fail(String(error)) : backupRpoMs(data) / HOUR;
 };
 
 test("the RPO of a database without a log is the interval between backups", () => {

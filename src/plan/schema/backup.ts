@@ -105,20 +105,26 @@ export const backupFields = z.strictObject({
   keep: z.strictObject({ last: count(10_000).default(7), days: count(36_500).default(30) }).prefault({}),
   restoreTest: z
     .strictObject({
-      every: duration("7d").default("7d"),
+      every: text(
+        'a duration of at least 5s such as "7d", or "never"',
+        (value) => value === "never" || (parseDurationMs(value.trim()) ?? 0) >= DURATION_MIN_MS,
+        { pattern: "^never$|[1-9]" },
+      ).default("7d"),
       queries,
     })
     .optional(),
+  verifyData: z.boolean(expected("true or false")).optional(),
   with: z.array(relatedSource).max(20, expected("at most 20 entries")).default([]),
 });
 
 export type BackupDocument = z.output<typeof backupFields>;
 
-const schemeOf = (source: string): string => source.slice(0, source.indexOf(":")).toLowerCase();
+/** Only a PostgreSQL plan may omit the source (rules/backup-group.ts). */
+const schemeOf = (source = "postgres:"): string => source.slice(0, source.indexOf(":")).toLowerCase();
 const EVERY_DAY = "1d";
 const durationMs = (text: string): number => parseDurationMs(text.trim()) ?? 0;
 
-type BackupTiming = Pick<BackupDocument, "every" | "schedule" | "rpo"> & { readonly source: string };
+type BackupTiming = Pick<BackupDocument, "source" | "every" | "schedule" | "rpo">;
 
 export const toBackupSchedule = ({
   every,
@@ -151,9 +157,12 @@ export const backupSchema = backupFields.superRefine((backup, context) => {
       });
     return;
   }
-  for (const key of ["source", "repository", "passwordFile"] as const)
-    if (backup[key] === undefined)
-      context.addIssue({ code: "custom", path: [], message: `"${key}" is missing` });
+  if (backup.repository === undefined)
+    context.addIssue({
+      code: "custom",
+      path: [],
+      message: `"repository" is missing: expected ${REPOSITORY}`,
+    });
   const location = parseRepositoryLocation(backup.repository ?? "", null);
   if (location !== null && isExternalLocation(location))
     context.addIssue({
@@ -162,7 +171,7 @@ export const backupSchema = backupFields.superRefine((backup, context) => {
       message:
         "Outlast cannot write backups to a pgBackRest stanza or a Barman repository; to read one, pass it with --repository",
     });
-  if (backup.source !== undefined) checkTiming({ ...backup, source: backup.source }, [], context);
+  checkTiming(backup, [], context);
   for (const [at, each] of backup.with.entries())
     checkTiming(effectiveTiming(each, backup), ["with", at], context);
 });

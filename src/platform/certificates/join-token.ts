@@ -50,25 +50,25 @@ export const invalidJoinToken = (what: string, where: string, next: string): Out
  * White space is ignored, because terminals and mail programs wrap long lines. `where` names the token's source. Throws
  * JOIN_TOKEN_INVALID (exit 2), whose message never quotes the token.
  */
-export function parseJoinToken(text: string, workload: string, where: string): JoinToken {
+export function parseJoinToken(text: string, workload: string | null, where: string): JoinToken {
   const [, body = "", kind, owner = "", payload = "", checksum] =
     TOKEN_PATTERN.exec(text.replaceAll(/\s/g, "")) ?? [];
-  const next = `copy the output of 'outlast certificates token' from one of the sites of ${workload}`;
+  const next = `copy the output of 'outlast certificates token' from one of the sites of ${workload ?? "the workload"}`;
   if (checksum !== checksumOf(body))
     throw invalidJoinToken("this is not a join token, or it is incomplete or mistyped", where, next);
-  if (owner !== workload)
+  if (workload !== null && owner !== workload)
     throw invalidJoinToken(
       `the join token belongs to the workload ${owner}, not to ${workload}`,
       where,
       next,
     );
   return kind === "site"
-    ? { kind, workload, secret: payload }
-    : { kind: "gateway", workload, pems: JSON.parse(Buffer.from(payload, "base64url").toString()) };
+    ? { kind, workload: owner, secret: payload }
+    : { kind: "gateway", workload: owner, pems: JSON.parse(Buffer.from(payload, "base64url").toString()) };
 }
 
-/** Returns null if the certificates directory has no token. Throws OutlastError (exit 2). */
-export async function readJoinToken(directory: string, workload: string): Promise<JoinToken | null> {
+/** Returns null if the certificates directory has no token. A null `workload` accepts any. Throws OutlastError (exit 2). */
+export async function readJoinToken(directory: string, workload: string | null): Promise<JoinToken | null> {
   const path = join(directory, JOIN_TOKEN_FILE);
   const text = await orUnreadable(readText(path), path);
   return text === null ? null : parseJoinToken(text, workload, path);

@@ -4,6 +4,7 @@ import { periodsOfCoverages } from "./catalogue/catalogue.ts";
 import { catalogueProblems } from "./catalogue/problems.ts";
 import { connectRepository } from "./repository/connect.ts";
 import { readBackIfDamaged, repairAfterDataLoss, verifyRepository } from "./repository/verify.ts";
+import { forNextBaseBackup } from "./catalogue/verification.ts";
 import { withPartialCatalogue } from "./catalogue/partial-catalogue.ts";
 import { newBackupId } from "../../engines/backup/backup-id.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
@@ -32,7 +33,7 @@ export async function takeBackupNow(
   const repository = withPartialCatalogue(await connectRepository(spec, signal), printProgress);
   await repairAfterDataLoss({ repository, signal, progress: printProgress });
   const record = await driver.takeBackup({
-    repository,
+    repository: forNextBaseBackup(repository, await repository.records(workload, signal)),
     url,
     workload,
     name,

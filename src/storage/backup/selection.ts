@@ -13,6 +13,8 @@ import { readConnectionString } from "../../engines/shared/read-connection-strin
 import { backupDriverForScheme, defaultRpoMs } from "./drivers.ts";
 import { readOnlyRepositoryError } from "./external/contract.ts";
 import type { BackupScheduleRules } from "./scheduler/due-work.ts";
+import { DEFAULT_RESTORE_TEST, type VerificationRules } from "./catalogue/verification.ts";
+import { localSourceUrl } from "./scheduler/local-site.ts";
 import type { RecordsLocation } from "../../core/api/proof-record.ts";
 
 export interface BackupSelection {
@@ -23,6 +25,8 @@ export interface BackupSelection {
   readonly backup: BackupSpec | null;
   /** The plan's database and its related sources. Empty without a plan. */
   readonly group: readonly BackupGroupMember[];
+  /** The addresses of the plan's sites. Absent without a plan. */
+  readonly siteAddresses?: readonly string[];
   /** Where the plan `name` keeps its proof records. Absent if it keeps none. */
   readonly proofRecords?: { readonly name: string; readonly location: RecordsLocation };
 }
@@ -32,7 +36,8 @@ export interface ScheduleOverrides {
   readonly rpo?: number;
   readonly keepLast?: number;
   readonly keepDays?: number;
-  readonly restoreTestEvery?: number;
+  readonly restoreTestEvery?: number | "never";
+  readonly verifyData?: boolean;
   readonly query?: readonly ValidationQuery[];
   readonly workDir?: string;
   readonly workload?: string;
@@ -56,7 +61,10 @@ export function validBackupName(name: string, option: string): string {
 export async function backupSourceOf(address: string | undefined, selection: BackupSelection) {
   const { storage } = selection.repository;
   if (isExternalLocation(storage)) throw readOnlyRepositoryError(formatRepositoryLocation(storage));
-  const text = address ?? selection.backup?.source;
+  const isLocalSource = address === undefined && selection.backup?.source === null;
+  const text = isLocalSource
+    ? localSourceUrl(selection.siteAddresses?.[0] ?? "")
+    : (address ?? selection.backup?.source ?? undefined);
   if (text === undefined)
     throw usageError(
       "no database was specified",
@@ -67,23 +75,25 @@ export async function backupSourceOf(address: string | undefined, selection: Bac
   return {
     ...selection,
     url,
+    isLocalSource,
     workload: validBackupName(selection.workload ?? "database", "--workload"),
     driver: await backupDriverForScheme(url.scheme),
   };
 }
 
-/** The schedule and the validation queries of restore tests; options override the plan. Null if none are scheduled. */
+/** The schedule and the validation queries of restore tests; options override the plan. Null if neither schedules any. */
 export function restoreTestSchedule(
   { restoreTestEvery, query }: ScheduleOverrides,
   backup: BackupSpec | null,
 ): RestoreTestSpec | null {
-  const everyMs = restoreTestEvery ?? backup?.proof?.everyMs;
-  if (everyMs !== undefined) return { everyMs, queries: query ?? backup?.proof?.queries ?? [] };
-  if (query === undefined) return null;
+  const every = restoreTestEvery ?? (backup?.hasTestsOff === true ? "never" : backup?.proof?.everyMs);
+  if (query === undefined && typeof every !== "number") return null;
+  if (every !== "never")
+    return { everyMs: every ?? DEFAULT_RESTORE_TEST.everyMs, queries: query ?? backup?.proof?.queries ?? [] };
   throw usageError(
     "validation queries need a restore test",
     "--query",
-    "add --restore-test-every, such as --restore-test-every 1d",
+    "omit --query, or turn the tests on, as with --restore-test-every 1d",
   );
 }
 
@@ -92,8 +102,9 @@ export function scheduleRulesOf(
   options: ScheduleOverrides,
   backup: BackupSpec | null,
   source: string,
-): BackupScheduleRules {
+): BackupScheduleRules & VerificationRules {
   const { every } = options;
+  const proof = restoreTestSchedule(options, backup);
   const schedule =
     every === undefined
       ? (backup?.schedule ?? { kind: "every", ms: DAY_MS })
@@ -105,6 +116,8 @@ export function scheduleRulesOf(
       last: options.keepLast ?? backup?.keep.last ?? 7,
       days: options.keepDays ?? backup?.keep.days ?? 30,
     },
-    proof: restoreTestSchedule(options, backup),
+    proof,
+    isTestUnset: proof === null && options.restoreTestEvery === undefined && backup?.hasTestsOff !== true,
+    verifiesData: options.verifyData ?? backup?.verifiesData ?? "unset",
   };
 }

@@ -37,7 +37,8 @@ function backupRules({ workload: { engine }, backup, objectives }: Plan): RuleVi
       ),
     ];
   const schemes = backupSchemesOf(engine);
-  if (!schemes.some((scheme) => backup.source.trim().toLowerCase().startsWith(`${scheme}:`)))
+  const { source } = backup;
+  if (source !== null && !schemes.some((scheme) => source.trim().toLowerCase().startsWith(`${scheme}:`)))
     return [
       ruleError(
         ["spec", "backup", "source"],

@@ -68,8 +68,9 @@ export const dataDirectoryOf = (workspace: string, name: string): string => join
 
 export const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: SourceContext): string[] =>
   [
-    ...sources.flatMap(({ repository: { passwordFile, storage } }) => [
+    ...sources.flatMap(({ repository: { passwordFile, tokenDirectory, storage } }) => [
       passwordFile,
+      tokenDirectory,
       "credentialsFile" in storage ? storage.credentialsFile : null,
     ]),
     ...CREDENTIAL_VARIABLES.map((name) => env[name]),

@@ -3,6 +3,15 @@ import { resolve } from "node:path";
 import type { RepositorySpec } from "../../core/backup.ts";
 import type { RehearsalSpec } from "./spec.ts";
 
+/** Repositories without a password file are opened with the join token in `directory`. */
+export const withTokenDirectory = (spec: RehearsalSpec, directory: string): RehearsalSpec => ({
+  ...spec,
+  sources: spec.sources.map((source) => ({
+    ...source,
+    repository: { ...source.repository, tokenDirectory: resolve(directory) },
+  })),
+});
+
 /** `passwordFile` is empty if none was given. With a null `workload`, the repository must have only one. */
 export function rehearsalOfRepository(
   { storage, passwordFile }: RepositorySpec,

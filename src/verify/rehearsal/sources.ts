@@ -112,7 +112,7 @@ function recordsOfWorkload(
 }
 
 async function resolveRepository(spec: SourceSpec, context: SourceContext): Promise<ResolvedSource> {
-  const { storage, passwordFile } = spec.repository;
+  const { storage } = spec.repository;
   const location = formatRepositoryLocation(storage);
   if (storage.kind === "folder")
     await stat(storage.path).catch((cause: NodeJS.ErrnoException) => {
@@ -124,12 +124,6 @@ async function resolveRepository(spec: SourceSpec, context: SourceContext): Prom
         "check the path, and the job that takes the backups",
       );
     });
-  if (!isExternalLocation(storage) && passwordFile === "")
-    throw usageError(
-      `${spec.name}: this repository needs its password`,
-      location,
-      "give --password-file, or passwordFile in the rehearsal file",
-    );
   if (Object.keys(spec.dump).length > 0)
     throw usageError(
       `${spec.name}: the key 'dump' applies only to a dump, and this is a repository`,

@@ -111,6 +111,7 @@ const monitoring: Chapter = async (_agents, { follow }) => {
   if (backup === undefined) throw new RangeError("examples/backup.yaml has no backups");
   const plan = withRigRepository({ ...(await loadPlan(PLAN)), backup }, directory, {
     proof: null,
+    hasTestsOff: true,
     recoveryPointMs: 600_000,
   });
   await mkdir(cwd);

@@ -25,7 +25,8 @@ async function backedUp(t: TestContext) {
   }
   const backUp = () => outlast(0, "backup", "now", `file://${source}`);
   const status = async (code: number) =>
-    (await outlast(code, "backup", "status", "--recovery-point", "1h")).stdout;
+    (await outlast(code, "backup", "status", "--recovery-point", "1h", "--restore-test-every", "never"))
+      .stdout;
   const [id = ""] = (await backUp()).stdout.split(" ");
   const files = (pattern: string) => globSync(join(path, pattern));
   return { id, path, target: join(root, "back"), outlast, backUp, status, files };

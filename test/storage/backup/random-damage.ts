@@ -38,7 +38,7 @@ export async function damageAtRandom(
   const random = seededRandom(SEED);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const [repository] = directories;
-  const status = () => backup("status", "--rpo", "1h");
+  const status = () => backup("status", "--rpo", "1h", "--restore-test-every", "never");
   async function list() {
     const { code, stdout } = await backup("list", "-o", "json");
     const { items = [] } = JSON.parse(stdout || "{}") as {

@@ -4,6 +4,7 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import { latestBackupReach } from "../../../src/storage/backup/catalogue/catalogue.ts";
+import { dailyDataPart } from "../../../src/storage/backup/catalogue/verification.ts";
 import type { BackupScheduleRules } from "../../../src/storage/backup/scheduler/due-work.ts";
 import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresql/backup/driver.ts";
 import type { BackupRepository } from "../../../src/engines/backup/repository-contract.ts";
@@ -256,6 +257,27 @@ test("when the server ends its stream, the next batch does not wait for its turn
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });
 
+test("the scheduler reads one part of the repository's data on each new day", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const parts: string[] = [];
+  let nowMs = Date.parse(clock.wall());
+  const rules = { ...RULES, schedule: { kind: "every", ms: 864e6 }, verifiesData: true } as const;
+  const check: BackupRepository["check"] = async (part, signal) => {
+    await archive.task.repository.check(part, signal);
+    parts.push(part);
+  };
+  await using _runner = run(archive, primary, { check }, rules, {
+    ...clock,
+    wall: () => new Date(nowMs).toISOString(),
+  });
+  await until("the first backup is stored", 60_000, () => countOf("whole") === 1);
+  nowMs += 86_400_000;
+  await until("a part is read", 60_000, () => parts.length > 0);
+  await moreBatches(2);
+  assert.deepEqual(parts, [dailyDataPart(nowMs)]);
+});
+
 /** Stops `backup run` between two batches. `xid` is a commit that is only in its spool. */
 async function stopAfterCommit(archive: Archive, beforeStop?: () => Promise<void>) {
   const primary = await rig.primary();
@@ -268,6 +290,8 @@ async function stopAfterCommit(archive: Archive, beforeStop?: () => Promise<void
     ...where,
     "--rpo",
     "30m",
+    "--restore-test-every",
+    "never",
     "--work-dir",
     archive.task.directory,
   );

@@ -25,6 +25,7 @@ const backup: BackupSpec = {
   recoveryPointMs: 60_000,
   keep: { last: 7, days: 1 },
   proof: null,
+  hasTestsOff: true,
 };
 
 async function drill(agents: RigAgents): Promise<unknown> {

@@ -38,15 +38,10 @@ import { backupListJson, formatBackupList } from "../../../storage/backup/output
 import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { loadPlan } from "../../../plan/load.ts";
-import {
-  type CertificatesOption,
-  loadTlsIdentity,
-  reloadTlsIdentity,
-} from "../../../platform/certificates/load-identity.ts";
+import { loadTlsIdentity, reloadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
 import { numberBetween } from "../../options/parsers.ts";
 import {
   allowAnonymousOption,
-  certificatesOption,
   exporterSiteOption,
   outputOption,
   searchTimeoutOption,
@@ -77,7 +72,7 @@ async function init(options: RepositoryOptions): Promise<void> {
   await repository.initialise(signal);
   printLine(`initialised repository ${repository.location}`);
   printProgress(
-    `next: keep a copy of ${spec.passwordFile} off-site; without this password no backup can be restored`,
+    `next: keep a copy of ${spec.passwordFile === "" ? "the join token" : spec.passwordFile} off-site; without it no backup can be restored`,
   );
 }
 
@@ -95,6 +90,8 @@ function durationFrom(text: string): number {
   if (ms !== null && ms >= DURATION_MIN_MS) return ms;
   throw new InvalidArgumentError('expected a duration of at least 5s, such as "15m" or "1d"');
 }
+
+const intervalOrNever = (text: string): number | "never" => (text === "never" ? text : durationFrom(text));
 
 async function run(
   address: string | undefined,
@@ -124,7 +121,8 @@ async function list(options: ListOptions): Promise<void> {
   }
 }
 
-interface StatusOptions extends ScheduleOverrides, ListOptions, CertificatesOption {
+interface StatusOptions extends ScheduleOverrides, ListOptions {
+  readonly certificates: string;
   readonly listen?: string;
   readonly site?: string;
   readonly allowAnonymous?: boolean;
@@ -242,9 +240,14 @@ export function build(): Command {
     )
     .option(
       "--restore-test-every <duration>",
-      "run a restore test of the latest backup at this interval",
-      durationFrom,
+      "interval between restore tests, or never (default: from the plan, or 7d)",
+      intervalOrNever,
     )
+    .option(
+      "--verify-data",
+      "read a thirtieth of the repository's data every day (default: from the plan, or on)",
+    )
+    .option("--no-verify-data", "do not read the repository's data back")
     .option(
       "--query <database: query>",
       "run this validation query in each restore test (repeatable)",
@@ -271,12 +274,15 @@ export function build(): Command {
       "RPO objective to check against (default: from the plan, or 1m with log archiving)",
       durationFrom,
     )
-    .option("--restore-test-every <duration>", "expected interval between restore tests", durationFrom)
+    .option(
+      "--restore-test-every <duration>",
+      "expected interval between restore tests, or never (default: from the plan, or 7d)",
+      intervalOrNever,
+    )
     .addOption(outputOption())
     .option("--listen <address:port>", "serve the status as Prometheus metrics")
     .addOption(exporterSiteOption())
     .addOption(allowAnonymousOption())
-    .addOption(certificatesOption())
     .addOption(searchTimeoutOption())
     .action(status);
   add("verify", "Check the integrity of the repository")

@@ -15,6 +15,8 @@ import { queryBalancerFindings } from "../../../network/balancer/status/workload
 import { balancerStatusExitCode, balancerStatusSamples } from "../../../network/balancer/status/format.ts";
 import { queryBalancerOnlyStatus } from "../../../network/balancer/status/query.ts";
 import { queryTunnelProblems } from "../../../network/east-west/plan/query.ts";
+import { missingBackup } from "../../../plan/missing-backup.ts";
+import { LAB_DIRECTORY } from "../../../verify/lab/disks/disks.ts";
 import { loadRoutingPlan } from "../../../plan/load.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
@@ -137,6 +139,7 @@ async function show(options: Options): Promise<void> {
   let lastDrill = await describeLastDrill(evidence, plan, clock);
   const readBackups = planBackupReader(plan, clock, signal, options.searchTimeout);
   const readPastFailovers = pastFailoversReader(plan, { clock, signal });
+  const backupGap = file.startsWith(`${LAB_DIRECTORY}/`) ? null : missingBackup(plan);
   let drillReadAtMs = clock.nowMs();
   const queryStatus = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
     if (clock.nowMs() - drillReadAtMs > EVIDENCE_EVERY_MS) {
@@ -170,6 +173,7 @@ async function show(options: Options): Promise<void> {
       return {
         status,
         backups: readBackups === null ? null : (backups() ?? BACKUPS_NOT_READ),
+        missingBackup: backupGap,
         proof: planProofStatus(plan, status, proofs()),
       };
     };
@@ -195,7 +199,12 @@ async function show(options: Options): Promise<void> {
     waitForVerifiedStatus(queryStatus, clock, signal),
     readBackups?.() ?? null,
   ]);
-  const snapshot = { status, backups, proof: planProofStatus(plan, status, await firstProofs) };
+  const snapshot = {
+    status,
+    backups,
+    missingBackup: backupGap,
+    proof: planProofStatus(plan, status, await firstProofs),
+  };
   printLine(formatStatus(await viewOf(snapshot), output, false));
   process.exitCode = signal.aborted ? 130 : statusExitCode(snapshot);
 }

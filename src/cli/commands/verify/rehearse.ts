@@ -16,7 +16,7 @@ import { loadRehearsal } from "../../../verify/rehearsal/load.ts";
 import { rehearse } from "../../../verify/rehearsal/rehearse.ts";
 import { rehearsalPage } from "../../../verify/rehearsal/report/page.ts";
 import { rehearsalText } from "../../../verify/rehearsal/report/text.ts";
-import { rehearsalOfRepository } from "../../../verify/rehearsal/single-backup.ts";
+import { rehearsalOfRepository, withTokenDirectory } from "../../../verify/rehearsal/single-backup.ts";
 import type { RehearsalSpec } from "../../../verify/rehearsal/spec.ts";
 import { invalidLocationError, repositoryOptions } from "../../options/repository.ts";
 import { durationUpToDays, givenOptions, outputOption } from "../../options/shared.ts";
@@ -32,6 +32,7 @@ interface Options {
   readonly file?: string;
   readonly passwordFile?: string;
   readonly credentialsFile?: string;
+  readonly certificates: string;
   readonly workload?: string;
   readonly directory: string;
   readonly reports: string;
@@ -102,7 +103,8 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const store = (about: ProofSubject, record: ProofRecord) =>
     pending?.finish([record]) ?? storeRecords(about, file, [record], clock);
   async function begin() {
-    const spec = await selectRehearsal(backup, options, command, (loaded) => (subject = loaded));
+    const selected = await selectRehearsal(backup, options, command, (loaded) => (subject = loaded));
+    const spec = withTokenDirectory(selected, options.certificates);
     await prepareEvidenceRoot(options.reports, "--reports");
     if (subject !== null) pending = await beginTest(subject, file, rehearsalScope(subject), context);
     return Object.assign(await rehearse(spec, context), { spec });
@@ -141,7 +143,7 @@ export function build(): Command {
     .argument("[backup]", `a dump file, or a repository: ${REPOSITORY_LOCATION_FORMS}`)
     .option("-f, --file <rehearsal>", "rehearsal file, with backups, services, checks and objectives");
   for (const option of repositoryOptions())
-    if (BACKUP_OPTIONS.includes(option.attributeName())) command.addOption(option);
+    if ([...BACKUP_OPTIONS, "certificates"].includes(option.attributeName())) command.addOption(option);
   return command
     .option("--directory <directory>", "where the copy of the data is made", "/var/tmp")
     .option("--reports <directory>", "where the reports are stored", "rehearsals")

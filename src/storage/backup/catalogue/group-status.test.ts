@@ -15,6 +15,8 @@ const shop: BackupSpec = {
   recoveryPointMs: MINUTE,
   keep: { last: 7, days: 30 },
   proof: null,
+  hasTestsOff: true,
+  verifiesData: false,
 };
 const uploads = {
   name: "uploads",

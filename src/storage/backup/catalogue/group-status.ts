@@ -4,11 +4,11 @@ import { problemLines } from "../../../core/problem.ts";
 import {
   formatTimeSpan,
   type BackupStatus,
-  backupStatus,
   formatBackupStatus,
   withProblems,
   backupStatusJson,
 } from "./status.ts";
+import { planVerification, verifiedBackupStatus } from "./verification.ts";
 import { chooseCommonRecoveryPoint } from "./common-recovery-point.ts";
 
 export interface BackupGroupStatus extends BackupStatus {
@@ -34,8 +34,12 @@ export function backupGroupStatus(
 ): BackupGroupStatus {
   const members = group.map(({ name, backup }) => {
     const memberRecords = records.filter(({ workload }) => workload === name);
-    const rules = { ...backup, isScheduleAssumed: isExternalLocation(backup.storage) };
-    return { name, records: memberRecords, status: backupStatus(memberRecords, rules, nowMs) };
+    const rules = {
+      ...backup,
+      ...planVerification(backup),
+      isScheduleAssumed: isExternalLocation(backup.storage),
+    };
+    return { name, records: memberRecords, status: verifiedBackupStatus(memberRecords, rules, nowMs) };
   });
   const [first, ...others] = members;
   if (first === undefined) throw new RangeError("a backup group needs at least one workload");

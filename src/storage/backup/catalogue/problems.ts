@@ -81,6 +81,14 @@ export const lastPassedRestoreTest = (
 export function failedRestoreTestProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
   const last = lastRestoreTest(records);
   if (last?.failed == null) return [];
+  if (last.failed === "RESTORE_TEST_NO_SPACE")
+    return [
+      {
+        code: "BACKUP_NOT_PROVEN",
+        what: `the last restore test of ${last.workload}, at ${last.at}, was refused, because it could have filled the disk`,
+        next: "free disk space on the scheduler's host, or put its work directory (--work-dir) on another file system; its log has the sizes",
+      },
+    ];
   return [
     {
       code: "BACKUP_NOT_PROVEN",

@@ -89,6 +89,8 @@ test("base backups are overdue only by a schedule that Outlast follows", () => {
   const codesWith = (backup: object | null) =>
     selectedBackupsQuery({ workload: null, backup, group: [] } as unknown as BackupSelection, {
       rpo: 7_200_000,
+      restoreTestEvery: "never",
+      verifyData: false,
     })
       .assess([record("whole", 100), record("log", 1)], NOW)
       .problems.map(({ code }) => code);

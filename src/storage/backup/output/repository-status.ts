@@ -7,7 +7,8 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { backupGroupStatus, type BackupGroupStatus } from "../catalogue/group-status.ts";
-import { backupStatus, withProblems } from "../catalogue/status.ts";
+import { withProblems } from "../catalogue/status.ts";
+import { verifiedBackupStatus } from "../catalogue/verification.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
 import { shareLocalDamage } from "../repository/verify.ts";
 import { type BackupSelection, type ScheduleOverrides, scheduleRulesOf } from "../selection.ts";
@@ -31,7 +32,7 @@ export function selectedBackupsQuery(
   return {
     workload,
     assess: (records, nowMs) =>
-      backupStatus(
+      verifiedBackupStatus(
         records,
         { ...scheduleRulesOf(overrides, backup, records[0]?.engine ?? ""), isScheduleAssumed },
         nowMs,

@@ -13,6 +13,7 @@ import { serveUndeletedBucket } from "../s3/undeleted-view.ts";
 import { withLocalRecords } from "./local-records.ts";
 import { provideRestic } from "./restic-binary.ts";
 import { openResticRepository } from "./restic-repository.ts";
+import { tokenPassword } from "./token-password.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
 
 async function connectExternalRepository(
@@ -47,6 +48,7 @@ export async function connectRepository(
       "omit --with-deleted",
     );
   }
+  const password = spec.passwordFile === "" ? await tokenPassword(spec) : undefined;
   const restic = await provideRestic({
     cacheDirectory: defaultCacheDirectory(),
     signal,
@@ -54,7 +56,7 @@ export async function connectRepository(
     mayBuild,
     releases: resticReleases(),
   });
-  const options = { restic, cacheDirectory: defaultCacheDirectory(), env, stallMs };
+  const options = { restic, cacheDirectory: defaultCacheDirectory(), env, stallMs, password };
   if (deleted === undefined) return withLocalRecords(openResticRepository(spec, options), stateDirectory());
   const noVersions = (what: string, next: string) =>
     definiteError("NO_VERSIONS", 2, what, "--with-deleted", next);

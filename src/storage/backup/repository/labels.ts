@@ -52,6 +52,7 @@ export function recordToLabels(
     "rows",
     ...OMITTED_NUMBER_FIELDS,
     ...OMITTED_TEXT_FIELDS,
+    "verifiesByDefault",
     "snapshot",
   ] as const;
   return [
@@ -113,6 +114,7 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
     ...presentFields(OMITTED_NUMBER_FIELDS, Number),
     ...presentFields(OMITTED_TEXT_FIELDS, String),
     ...presentFields(["generatedTable"], (text) => Buffer.from(text, "base64url").toString()),
+    ...presentFields(["verifiesByDefault"], () => true as const),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,

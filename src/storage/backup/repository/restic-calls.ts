@@ -30,6 +30,8 @@ export interface ResticOptions {
   readonly env?: Environment;
   /** How long the repository may stall or fail before a command is stopped. */
   readonly stallMs?: number | undefined;
+  /** The password of a repository that has no password file. */
+  readonly password?: string | undefined;
 }
 
 export interface ResticCallOptions
@@ -65,7 +67,7 @@ const WRITING_COMMANDS = ["backup", "forget", "prune", "rebuild-index"];
 
 export function resticCalls(
   { storage: location, passwordFile }: RepositorySpec,
-  { restic, cacheDirectory: cacheRoot, readFrom, stallMs = STALL_MS }: ResticOptions,
+  { restic, cacheDirectory: cacheRoot, readFrom, password, stallMs = STALL_MS }: ResticOptions,
 ) {
   const where = formatRepositoryLocation(
     location.kind === "folder" ? { ...location, path: resolve(location.path) } : location,
@@ -73,7 +75,9 @@ export function resticCalls(
   const cacheDirectory = join(cacheRoot, "restic");
   const env: Record<string, string> = {
     RESTIC_REPOSITORY: readFrom === undefined ? where : `s3:${readFrom}`,
-    RESTIC_PASSWORD_FILE: resolve(passwordFile),
+    ...(password === undefined
+      ? { RESTIC_PASSWORD_FILE: resolve(passwordFile) }
+      : { RESTIC_PASSWORD: password }),
     RESTIC_CACHE_DIR: cacheDirectory,
     RESTIC_PROGRESS_FPS: "0.1",
     ...(location.kind === "s3" && location.credentialsFile !== null
@@ -245,6 +249,7 @@ const stalledLocally = (idleMs: number, where: string): OutlastError =>
 
 /** Checks the password file first, because restic would otherwise prompt without a terminal. */
 export async function requirePasswordFile(file: string, where: string): Promise<void> {
+  if (file === "") return; // The password comes from the join token.
   const password = await readText(file).catch((cause: NodeJS.ErrnoException) => {
     throw definiteError(
       "BACKUP_PASSWORD_MISSING",

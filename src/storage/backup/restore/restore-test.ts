@@ -1,9 +1,11 @@
 // Verifies a backup by restoring it, starting the database and running the user's validation queries. The database of a
 // restore test is isolated, and is deleted afterwards.
+import { dirname } from "node:path";
 import type { BackupRecord, ValidationQuery } from "../../../core/backup.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import { isTruthyAnswer } from "../../../engines/backup/validation-query.ts";
@@ -16,6 +18,7 @@ import type {
 } from "../../../engines/backup/contract.ts";
 import { isDataProblem } from "../../../engines/backup/host-problems.ts";
 import { withRestoreSteps } from "./progress.ts";
+import { requireRestoreTestSpace } from "./test-space.ts";
 import { failureRecord } from "../repository/verify.ts";
 
 export interface VerifiedRestoreTask extends BackupContext {
@@ -91,6 +94,7 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
 /** A restore test. A failure is recorded too, so that status reports it. The directory is removed in any case. */
 export async function runRestoreTest(task: VerifiedRestoreTask): Promise<BackupRecord> {
   try {
+    requireRestoreTestSpace(task.choice, await diskSpace(dirname(task.directory)), task.directory);
     return (await restoreAndVerify({ ...task, isRestoreTest: true })).testRecord;
   } catch (cause) {
     if (!task.signal.aborted && cause instanceof OutlastError) await recordFailure(task, cause.failure.code);

@@ -8,6 +8,7 @@ import { makeDirectory, removeTree } from "../../../platform/runtime/files/files
 import { tryFileLock } from "../../../platform/runtime/files/file-lock.ts";
 import type { ServiceManager } from "../../../platform/runtime/service-manager.ts";
 import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runtime/directories.ts";
+import { DEFAULT_RESTORE_TEST } from "../catalogue/verification.ts";
 import { connectRepository } from "../repository/connect.ts";
 import { type BackupSelection, restoreTestSchedule, type ScheduleOverrides } from "../selection.ts";
 import { OutlastError } from "../../../core/outcome.ts";
@@ -37,12 +38,15 @@ export async function runStanzaRestoreTests(
       location,
       "omit the database URL, --every, --keep-last and --keep-days",
     );
-  const testSpec = restoreTestSchedule(options, backup);
+  const testSpec = restoreTestSchedule(
+    { restoreTestEvery: DEFAULT_RESTORE_TEST.everyMs, ...options },
+    backup,
+  );
   if (testSpec === null)
     throw usageError(
       "no restore tests are scheduled",
       location,
-      "add --restore-test-every, such as --restore-test-every 1d",
+      "give an interval, such as --restore-test-every 1d",
     );
   const progress = (line: string) => printProgress(`${clock.wall()} ${line}`);
   const recorder = selectedRecorder(selection, testSpec, { clock, signal, progress });

@@ -15,6 +15,7 @@ import {
   scheduleRulesOf,
 } from "../selection.ts";
 import { refuseUnreachableRpo } from "./due-work.ts";
+import { isServingPrimary, openOrCreateRepository } from "./local-site.ts";
 import { runBackupScheduler } from "./scheduler.ts";
 import { endOtherSchedules, recordingFailedStart, selectedRecorder } from "../../proof/restore-tests.ts";
 
@@ -51,9 +52,21 @@ export async function runBackupSchedulers(
         ? join(options.workDir, workload)
         : options.workDir;
   const directories = sources.map(({ workload }) => directoryOf(workload));
+  const isServing = () => isServingPrimary(selection.siteAddresses ?? []);
+  const local = sources.find(({ isLocalSource }) => isLocalSource);
   const repository = await recordingFailedStart(recorders, async () => {
     const connected = await connectRepository(selection.repository, signal);
-    await connected.records(null, signal);
+    if (local === undefined) await connected.records(null, signal);
+    else
+      await openOrCreateRepository({
+        repository: connected,
+        directory: directoryOf(local.workload),
+        isServing,
+        onWaiting: () => manager.ready(),
+        progress: progressOf(local.workload),
+        clock,
+        signal,
+      });
     return connected;
   }).catch((cause: unknown) => {
     const spools = directories.filter(holdsSpool);
@@ -71,14 +84,16 @@ export async function runBackupSchedulers(
     address === undefined && options.workload === undefined
       ? endOtherSchedules(selection, tested, { clock, signal, progress: printProgress })
       : null,
-    ...sources.map(({ driver, url, workload, rules }, index) =>
+    ...sources.map(({ driver, url, workload, rules, isLocalSource }, index) =>
       runBackupScheduler({
         ...driverEnvironment(),
         driver,
         repository,
         url,
         workload,
-        rules,
+        // The members of a group share the repository, so only the first reads its data.
+        rules: index === 0 ? rules : { ...rules, verifiesData: false },
+        ...(isLocalSource ? { isServing } : {}),
         directory: directoryOf(workload),
         clock,
         signal,

@@ -12,10 +12,18 @@ import { chooseBackup } from "../catalogue/catalogue.ts";
 import { missingRowsProblems } from "../catalogue/problems.ts";
 import { dueBackupWork, oldestNeededPosition, type BackupScheduleRules } from "./due-work.ts";
 import { otherClusterWarning } from "../../../engines/backup/coverage.ts";
+import { holdsSpool } from "../../../engines/backup/work-directory.ts";
 import { withPartialCatalogue } from "../catalogue/partial-catalogue.ts";
 import { runRestoreTest } from "../restore/restore-test.ts";
 import { becomeActiveScheduler, type ActiveSchedulerRole } from "./active-role.ts";
-import { repairAfterDataLoss } from "../repository/verify.ts";
+import {
+  dailyDataPart,
+  forNextBaseBackup,
+  type VerificationRules,
+  withDefaultVerification,
+} from "../catalogue/verification.ts";
+import { NOT_THE_PRIMARY } from "./local-site.ts";
+import { repairAfterDataLoss, verifyRepository } from "../repository/verify.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
 import type { RestoreTestRecorder } from "../../proof/restore-tests.ts";
 
@@ -23,7 +31,9 @@ export interface BackupSchedulerTask extends BackupContext {
   readonly driver: AnyBackupDriver;
   readonly url: TargetUrl;
   readonly workload: string;
-  readonly rules: BackupScheduleRules;
+  readonly rules: BackupScheduleRules & VerificationRules;
+  /** If present, backups are taken only while it returns true (local-site.ts). */
+  readonly isServing?: () => Promise<boolean>;
   /** The spool directory for log data that is not archived yet. */
   readonly directory: string;
   readonly clock: Clock;
@@ -86,8 +96,16 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
   };
   while (!signal.aborted) {
     try {
-      const role = await becomeActiveScheduler(driver, task, task.rules.recoveryPointMs);
-      if (role === "taken") logOnce("another backup scheduler is active; this one takes over when it stops");
+      const role =
+        (await task.isServing?.()) === false
+          ? "not-serving"
+          : await becomeActiveScheduler(driver, task, task.rules.recoveryPointMs);
+      if (role === "not-serving") {
+        // The spool of a former primary may hold commits that no other site has.
+        if ("startArchiver" in driver && holdsSpool(task.directory)) await driver.archiveSpool(task);
+        logOnce(NOT_THE_PRIMARY);
+      } else if (role === "taken")
+        logOnce("another backup scheduler is active; this one takes over when it stops");
       else {
         isSpoolChecked = true;
         await using _ended = { [Symbol.asyncDispose]: () => endRole(role) };
@@ -193,7 +211,7 @@ async function runWhileActive(
   work: ReturnType<typeof workSlot>,
   logOnce: (line: string) => void,
 ): Promise<void> {
-  const { repository, workload, rules, clock, signal, progress } = task;
+  const { repository, workload, clock, signal, progress } = task;
   const { cluster } = role;
   let records = await repository.records(workload, signal);
   let catalogueReadMs = clock.nowMs();
@@ -201,19 +219,33 @@ async function runWhileActive(
   /** Expired records can be gone although their data is not, so a failed run is repeated even if nothing else expires. */
   let isPruneDue = false;
   let searchedMs = clock.nowMs();
+  let lastDataPart = dailyDataPart(Date.parse(clock.wall()));
+  /** Aborts when the first backup has been taken, so that its restore test need not wait for the next archive batch. */
+  let firstBackup = new AbortController();
   logOnce(role.activity);
   const warning = otherClusterWarning(records, cluster);
   if (warning !== null) progress(warning);
 
   function decide() {
-    const due = dueBackupWork(records, cluster, rules, Date.parse(clock.wall()), task.recorder?.testedMs);
+    const rules = withDefaultVerification(task.rules, records);
+    const wallMs = Date.parse(clock.wall());
+    const due = dueBackupWork(records, cluster, rules, wallMs, task.recorder?.testedMs);
+    const dataPart = dailyDataPart(wallMs);
+    const isDataReadDue = rules.verifiesData === true && dataPart !== lastDataPart;
     const isRetentionDue = (due.toDelete.length > 0 || isPruneDue) && clock.nowMs() >= retentionNotBeforeMs;
     const isLossSearchDue = clock.nowMs() - searchedMs >= LOSS_SEARCH_INTERVAL_MS;
     return {
       ...due,
       expires: isRetentionDue,
       searches: isLossSearchDue,
-      isDue: due.backupReason !== null || due.isRestoreTestDue || isRetentionDue || isLossSearchDue,
+      dataPartToRead: isDataReadDue ? dataPart : null,
+      awaitsFirstTest: rules.proof !== null && records.every(({ kind }) => kind === "log"),
+      isDue:
+        due.backupReason !== null ||
+        due.isRestoreTestDue ||
+        isRetentionDue ||
+        isLossSearchDue ||
+        isDataReadDue,
     };
   }
 
@@ -228,7 +260,9 @@ async function runWhileActive(
     const due = decide();
     if (due.backupReason !== null) {
       progress(`taking a base backup: ${due.backupReason}`);
-      work.begin(takeBaseBackup(task, due.canSpread), signal);
+      const marking = { ...task, repository: forNextBaseBackup(repository, records) };
+      work.begin(takeBaseBackup(marking, due.canSpread), signal);
+      if (due.awaitsFirstTest) void work.ended().finally(() => firstBackup.abort());
     } else if (due.searches) {
       searchedMs = clock.nowMs();
       const reread = async (isLost: boolean) => {
@@ -243,7 +277,11 @@ async function runWhileActive(
         ),
         signal,
       );
-    else if (due.expires)
+    else if (due.dataPartToRead !== null) {
+      lastDataPart = due.dataPartToRead;
+      progress(`reading part ${lastDataPart} of the repository's data`);
+      work.begin(verifyRepository(repository, lastDataPart, signal, progress), signal);
+    } else if (due.expires)
       try {
         isPruneDue ||= due.toDelete.some(({ kind }) => kind === "whole");
         await applyRetention(task, records, cluster, isPruneDue);
@@ -256,7 +294,8 @@ async function runWhileActive(
 
   while (!signal.aborted) {
     await task.repairEnded();
-    if (signal.aborted) return;
+    if (signal.aborted || (await task.isServing?.()) === false) return;
+    if (firstBackup.signal.aborted) firstBackup = new AbortController();
     const startedMs = clock.nowMs();
     let [intervalMs, wakeUp] = [role.intervalMs, signal];
     try {
@@ -268,7 +307,7 @@ async function runWhileActive(
       if (shipped !== null) records.push(shipped);
       await doWhatIsDue();
       logOnce(role.activity);
-      wakeUp = AbortSignal.any([signal, role.streamEnded?.() ?? signal]);
+      wakeUp = AbortSignal.any([signal, firstBackup.signal, role.streamEnded?.() ?? signal]);
     } catch (cause) {
       if (signal.aborted || !isRepositoryError(cause)) throw cause;
       logOnce(failureMessage(cause));

@@ -40,6 +40,7 @@ export async function withLabRepository(plan: Plan): Promise<Plan> {
       source: installer.backupSourceUrl(dataSites(topology.plan).flatMap(({ address }) => address ?? [])),
       storage: { kind: "sftp", address: `${USER.name}@${serverHostOf(topology).address}:/repository` },
       passwordFile: `/etc/outlast/${PASSWORD}`,
+      ...(backupSpec.proof === null ? { hasTestsOff: true } : {}),
     },
   };
 }

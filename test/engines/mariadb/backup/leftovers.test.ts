@@ -283,7 +283,18 @@ test("the receiver exits when its scheduler is killed", async () => {
   const source = `mysql://backup@${server.host}:${server.port}`;
   const where = ["--repository", rig.path, "--password-file", rig.passwordFile, "--workload", "killed"];
   await using scheduler = await startProcess(
-    outlastCommand("backup", "run", source, ...where, "--rpo", "30m", "--work-dir", directory),
+    outlastCommand(
+      "backup",
+      "run",
+      source,
+      ...where,
+      "--rpo",
+      "30m",
+      "--restore-test-every",
+      "never",
+      "--work-dir",
+      directory,
+    ),
     { stdio: "ignore", env: { MYSQL_PWD: "pw" } },
   );
   const hasBackup = async () => (await rig.records("killed")).some(({ kind }) => kind === "whole");

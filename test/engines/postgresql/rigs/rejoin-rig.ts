@@ -66,7 +66,11 @@ function change(plan: Plan): Plan {
     objectives: plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 })),
   });
   return scenario === "archive"
-    ? withRigRepository({ ...changed, backup }, directory, { recoveryPointMs: 5_000, proof: null })
+    ? withRigRepository({ ...changed, backup }, directory, {
+        recoveryPointMs: 5_000,
+        proof: null,
+        hasTestsOff: true,
+      })
     : changed;
 }
 

@@ -62,6 +62,8 @@ describe("PostgreSQL", () => {
       ...where("shop"),
       "--recovery-point",
       "5s",
+      "--restore-test-every",
+      "never",
       "--folder",
       join(root, "spool"),
     ];

@@ -37,7 +37,8 @@ test("with the guide's policy, locks are renewed and deleted backups restore", a
     return stdout + stderr;
   }
   const backUp = () => outlast(0, "backup", "now", `file://${join(root, "files")}`);
-  const status = (exitCode: number) => outlast(exitCode, "backup", "status", "--rpo", "1d");
+  const status = (exitCode: number) =>
+    outlast(exitCode, "backup", "status", "--rpo", "1d", "--restore-test-every", "never");
 
   await period("1d");
   await outlast(0, "backup", "init");

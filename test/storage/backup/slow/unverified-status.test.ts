@@ -26,11 +26,15 @@ test("backup status", async (t) => {
     PATH: `${dirname(await systemTool("restic"))}:${process.env["PATH"]}`,
   };
   async function backup(expectedCode: number, ...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await runCommand(asUnprivilegedUser(outlastCommand("backup", ...args)), {
-      signal,
-      env,
-      timeoutMs: 200_000,
-    });
+    const untested = args[0] === "status" ? ["--restore-test-every", "never"] : [];
+    const { code, stdout, stderr } = await runCommand(
+      asUnprivilegedUser(outlastCommand("backup", ...args, ...untested)),
+      {
+        signal,
+        env,
+        timeoutMs: 200_000,
+      },
+    );
     assert.equal(code, expectedCode, stdout + stderr);
     return stdout + stderr;
   }

@@ -40,7 +40,15 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const application = await startApplication((one) => acknowledged.push(one));
   await until("the application writes", 10_000, () => acknowledged[50] ?? null);
   const point = `${RECOVERY_POINT_MS / 1_000}s`;
-  const runner = await startRigBackups(directory, primary, args, "--recovery-point", point);
+  const runner = await startRigBackups(
+    directory,
+    primary,
+    args,
+    "--recovery-point",
+    point,
+    "--restore-test-every",
+    "never",
+  );
 
   const lostAtMs = clock.nowMs();
   await Promise.all(RIG_SITES.map(agents.lose));

@@ -63,7 +63,7 @@ function rowsArguments(
   { plan }: RestoreJobOptions,
   rows: NonNullable<RestoreSpec["rows"]>,
 ): readonly string[] {
-  const scheme = plan.backup.source.slice(0, plan.backup.source.indexOf(":"));
+  const scheme = plan.backup.source?.split(":")[0] ?? "postgres";
   const host = plan.eastWest === undefined ? plan.balancer.hostname : `${plan.name}-rw`;
   const into = `${scheme}://${encodeURIComponent(rows.user)}@${host}:${plan.balancer.port}/${encodeURIComponent(rows.database)}`;
   return [

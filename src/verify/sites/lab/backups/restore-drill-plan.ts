@@ -22,7 +22,7 @@ export function restoreDrillPlan(
 ): Plan {
   const { backup, workload } = plan;
   if (backup === undefined) throw new RangeError(`plan ${plan.name} has no backups`);
-  const { with: _others, ...backupSpec } = backup;
+  const { with: _others, hasTestsOff: _drillsTest, ...backupSpec } = backup;
   const validationQuery = parseValidationQuery(installer.validationQuery);
   if (validationQuery === null) throw new RangeError(installer.validationQuery);
   const port = strategyOf(plan).ports.directClientPort ?? plan.balancer.port;
