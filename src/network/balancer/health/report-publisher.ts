@@ -5,8 +5,10 @@ import { BALANCER_ROUTES } from "../../../core/api/balancer.ts";
 import { withPlanIdentity } from "../../../core/api/plan-identity.ts";
 import type { ReachabilityRow } from "../../../core/routing/health.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
-import { componentConnection } from "../../../platform/protocols/http/client.ts";
+import { componentConnection } from "../../../platform/protocols/http/component-connection.ts";
 import type { PersistentConnection } from "../../../platform/protocols/http/socket-requests.ts";
+
+const RESPONSE_MAX_BYTES = 16 * 1024;
 
 export interface DnsServerAddress {
   readonly site: string;
@@ -29,7 +31,9 @@ export function startHealthReportPublisher(
   timeoutMs: number,
   port: number = PORTS.balancer,
 ): HealthReportPublisher {
-  const connections = new Map(servers.map(({ site, address }) => [site, componentConnection(address, port)]));
+  const connections = new Map(
+    servers.map(({ site, address }) => [site, componentConnection(address, port, RESPONSE_MAX_BYTES)]),
+  );
   const state = new Map<string, string>();
   const inFlight = new Set<string>();
   const queuedBodies = new Map<string, string>();
@@ -42,8 +46,6 @@ export function startHealthReportPublisher(
       (cause: Error) => cause.message,
     );
     clearTimeout(timer);
-    // The connection may have been opened with a certificate that has since been replaced and revoked.
-    if (error === "HTTP 403") connection.close(error);
     return error;
   }
 

@@ -1,7 +1,7 @@
 // Checks whether a site of Outlast's own workload can commit, at its agent or its front-end.
 //
-// Connections are kept alive, so a probe costs one round trip. A connection that failed or timed out is closed and
-// never reused.
+// Connections are kept alive, so a probe costs one round trip. A connection that failed or timed out is closed,
+// except during a TLS handshake (component-connection.ts).
 import { connect } from "node:net";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
 import { siteHealthReportSchema } from "../../../core/api/balancer.ts";
@@ -9,8 +9,7 @@ import { hasUserDatabases, PORTS, type RoutingPlan } from "../../../core/plan/pl
 import { siteAddress } from "../../../core/plan/site-address.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
-import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
-import { requestComponent } from "../../../platform/protocols/http/client.ts";
+import { componentConnection } from "../../../platform/protocols/http/component-connection.ts";
 import type { HttpResponse } from "../../../platform/protocols/http/request.ts";
 import {
   type PersistentConnection,
@@ -24,40 +23,31 @@ const REPORT_MAX_BYTES = 16 * 1024;
 /** Throws ADDRESS_MISSING (exit 2). */
 export function openWorkloadCheck(plan: RoutingPlan): SiteCheck {
   const { check, port } = plan.balancer;
+  const isAgentChecked = hasUserDatabases(plan);
   const targets = new Map(
     plan.sites.map(({ name }) => {
       const host = siteAddress(plan, name);
-      const frontend = persistentConnection(
-        () => connect({ host, port }),
-        hostPort(host, port),
-        REPORT_MAX_BYTES,
-      );
-      return [name, { host, frontend }];
+      const connection = isAgentChecked
+        ? componentConnection(host, PORTS.agent, REPORT_MAX_BYTES)
+        : persistentConnection(() => connect({ host, port }), hostPort(host, port), REPORT_MAX_BYTES);
+      return [name, { host, connection }];
     }),
   );
   return {
     async run(site, signal) {
       const target = targets.get(site);
       if (target === undefined) return failedProbe("the site is not in the plan");
-      if (hasUserDatabases(plan)) return await probeResult(requestAgent(target.host, signal), signal);
-      return check.kind === "http"
-        ? await probeResult(requestFrontend(target.frontend, check.path, signal), signal)
-        : await probeTcp(target.host, port, signal);
+      const get = (path: string) => probeResult(requestReport(target.connection, path, signal), signal);
+      if (isAgentChecked) return await get(AGENT_ROUTES.ready.path);
+      return check.kind === "http" ? await get(check.path) : await probeTcp(target.host, port, signal);
     },
     [Symbol.dispose]() {
-      for (const { frontend } of targets.values()) frontend.close("stopped");
+      for (const { connection } of targets.values()) connection.close("stopped");
     },
   };
 }
 
-const requestAgent = (address: string, signal: AbortSignal): Promise<HttpResponse> =>
-  requestComponent(
-    componentUrl(address, PORTS.agent) + AGENT_ROUTES.ready.path,
-    { signal, headers: { accept: "application/json" } },
-    REPORT_MAX_BYTES,
-  );
-
-async function requestFrontend(
+async function requestReport(
   connection: PersistentConnection,
   path: string,
   signal: AbortSignal,

@@ -2,13 +2,12 @@
 // revocation.
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Agent } from "node:http";
-import { connect as connectTcp, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { hostPort, unbracketed } from "../../../core/text/host-port.ts";
+import { unbracketed } from "../../../core/text/host-port.ts";
 import { checkServerCertificate, clientTlsContext } from "../../certificates/tls-identity.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import { http, type HttpRequestOptions, type HttpResponse, jsonPost, requestText } from "./request.ts";
-import { type PersistentConnection, persistentConnection } from "./socket-requests.ts";
 import { newTlsAgent, sharedTlsAgent } from "./tls-pool.ts";
 
 /** Connections are reused. Idle ones do not keep the process alive. */
@@ -17,17 +16,6 @@ const agent = new http.Agent({ keepAlive: true });
 export const singleConnectionAgent = (url: string): Agent =>
   url.startsWith("https:") ? newTlsAgent(1) : new http.Agent({ keepAlive: true, maxSockets: 1 });
 const RESPONSE_MAX_BYTES = 4 * 1024 * 1024;
-
-/** A connection for frequent requests to one component. It uses TLS if this process has a certificate. */
-export function componentConnection(host: string, port: number): PersistentConnection {
-  const dial = (): Socket => {
-    const secureContext = clientTlsContext();
-    return secureContext === null
-      ? connectTcp({ host, port })
-      : connectTls({ host, port, secureContext, checkServerIdentity: checkServerCertificate });
-  };
-  return persistentConnection(dial, hostPort(host, port), RESPONSE_MAX_BYTES);
-}
 
 export interface JsonResponse {
   readonly status: number;
