@@ -133,7 +133,8 @@ function labOf(
   return {
     name: `recovery-${newId().slice(0, 6)}`,
     topology,
-    planText: formatPlan(topology.plan),
+    // These benchmarks query the agents and the store in clear text. drill-against-release.ts measures the cost of TLS.
+    planText: formatPlan({ ...topology.plan, certificates: "none" }),
     programs: Object.fromEntries(
       topology.hosts.map((host) => [host.name, sites.includes(host) ? [agent(host)] : []]),
     ),

@@ -31,6 +31,10 @@ export const REMARK_RULES = {
     "Two sites have the same DNS target, so a failover or drain cannot move clients away from it.",
     "give each site its own address or host name",
   ),
+  "engine-without-tls": warning(
+    "The engine cannot use TLS between its members, and the plan neither has a tunnel nor accepts clear text.",
+    "add the tunnel (spec.eastWest), or accept clear text with spec.certificates: none",
+  ),
   "health-checks-overlap": warning(
     "The health check timeout is longer than the interval.",
     "lower the timeout, or raise the interval",

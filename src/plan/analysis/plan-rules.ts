@@ -34,7 +34,7 @@ const ignoredInterval = (
 export const NO_CERTIFICATES = {
   id: "no-certificates",
   severity: "note",
-  remedy: "run 'outlast certificates issue', then set spec.certificates: required (docs/how-to/security.md)",
+  remedy: "unless the network is trusted, use TLS: see docs/how-to/security.md",
 } as const;
 
 export const PLAN_RULES: readonly Rule<Input>[] = [
@@ -98,14 +98,15 @@ export const PLAN_RULES: readonly Rule<Input>[] = [
   {
     id: NO_CERTIFICATES.id,
     severity: NO_CERTIFICATES.severity,
-    summary: "Sites with addresses accept unauthenticated, unencrypted connections.",
+    summary:
+      "With `certificates: none`, sites with addresses accept unauthenticated, unencrypted connections.",
     check({ plan }) {
       const { sites, regions, certificates, eastWest } = plan;
       // A plan without addresses is only for labs.
-      if (certificates === "required" || sites.some(({ address }) => address === null)) return [];
+      if (certificates !== "none" || sites.some(({ address }) => address === null)) return [];
       const gateways = regions.some(({ gateway }) => gateway !== null) ? ", also on gateways" : "";
       const reason = [
-        `without certificates, ${sites.map(({ name }) => name).join(", ")} accept ${eastWest === undefined ? "unauthenticated, unencrypted connections" : "connections from every user on every member of the tunnel"}:`,
+        `with certificates: none, ${sites.map(({ name }) => name).join(", ")} accept ${eastWest === undefined ? "unauthenticated, unencrypted connections" : "connections from every user on every member of the tunnel"}:`,
         strategyOf(plan).ports.unauthenticatedRisk,
         `port ${PORTS.balancer}${gateways}: anyone who can connect can redirect clients to another site`,
         `port ${PORTS.agent}: anyone who can connect can read status and history, and tokens can be intercepted`,

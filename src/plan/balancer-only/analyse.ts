@@ -54,7 +54,7 @@ export function analyseBalancerOnlyPlan(
   const findings = [
     ...located(UNUSABLE_HOST_NAME, unusableHosts(plan, hosts)),
     ...[UNNAMED_ZONE_RULE, PRIVATE_NAME_SERVER_RULE].flatMap((rule) => located(rule, rule.check({ plan }))),
-    ...located(NO_CERTIFICATES, plan.certificates !== "required" ? [OPEN_CONTROL_PORT] : []),
+    ...located(NO_CERTIFICATES, plan.certificates === "none" ? [OPEN_CONTROL_PORT] : []),
     ...remarks.flatMap(({ rule, path, message }) => {
       const { severity, remedy } = REMARK_RULES[rule];
       return located({ id: rule, severity }, [{ path, reason: message, remedy }]);
@@ -65,7 +65,7 @@ export function analyseBalancerOnlyPlan(
 
 const OPEN_CONTROL_PORT: RuleMatch = {
   path: ["spec", "certificates"],
-  reason: `without certificates, anyone who can connect to port ${PORTS.balancer} of a DNS server can redirect clients to another site`,
+  reason: `with certificates: none, anyone who can connect to port ${PORTS.balancer} of a DNS server can redirect clients to another site`,
   remedy: NO_CERTIFICATES.remedy,
 };
 

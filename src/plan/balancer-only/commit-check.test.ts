@@ -28,7 +28,7 @@ test("the example's explanation names each site's database", () => {
   const { plan, explanation, findings } = analyseBalancerOnlyPlan(parsed({}), EXAMPLE);
   assert.deepEqual(
     findings.map(({ rule }) => rule),
-    ["no-certificates"],
+    [],
   );
   assert.ok(plan !== null && explanation !== null);
   assert.match(

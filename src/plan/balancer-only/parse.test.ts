@@ -25,11 +25,19 @@ function edited(edits: Readonly<Record<string, unknown>>, file = EXAMPLE): strin
 const parsed = (edits: Readonly<Record<string, unknown>>) =>
   parseBalancerOnlyPlan(edited(edits), "plan.yaml");
 
+test("clear text is noted", () => {
+  const { findings } = analyseBalancerOnlyPlan(parsed({ certificates: "none" }), EXAMPLE);
+  assert.deepEqual(
+    findings.map(({ rule }) => rule),
+    ["no-certificates"],
+  );
+});
+
 test("the example has no warning, and its failover time follows from the defaults", () => {
   const { findings, explanation } = analyseBalancerOnlyPlan(parsed({}), EXAMPLE);
   assert.deepEqual(
     findings.map(({ rule }) => rule),
-    ["no-certificates"],
+    [],
   );
   assert.deepEqual(explanation?.check, {
     kind: "http",

@@ -111,11 +111,12 @@ function balancerFor(base: Plan, { sites, strategy }: VariantLayout): BalancerSp
 }
 
 function applyLayout(base: Plan, layout: VariantLayout): Plan {
-  const { backup: _b, certificates: _c, drills: _d, healthPort: _h, roleChangeHook: _r, ...rest } = base;
+  const { backup: _b, certificates, drills: _d, healthPort: _h, roleChangeHook: _r, ...rest } = base;
   const dataSiteList = dataSites(layout);
   const isUsed = (name: string): boolean => layout.sites.some((site) => site.name === name);
   return {
     ...rest,
+    ...(certificates === "none" ? { certificates } : {}),
     ...layout,
     sites: layout.sites.map((site) => ({ ...site, address: null })),
     regions: [...new Set(dataSiteList.map(({ region }) => region))].map((name) => ({

@@ -61,6 +61,17 @@ test("active/active plans refuse impossible objectives, and warn of unresolved c
   );
 });
 
+test("an engine without TLS requires the tunnel or clear text", () => {
+  assert.match(
+    findingsText("certificates: none", "certificates: required"),
+    /^error postgresql-pair cannot use TLS between its members: add the tunnel/,
+  );
+  assert.equal(
+    findingsText("certificates: none", "certificates: required\n  eastWest: { tunnel: wireguard }"),
+    "",
+  );
+});
+
 test("QUORUM needs a surviving majority, and only engines with consistency levels accept one", () => {
   const text = readFileSync("examples/cassandra.yaml", "utf8");
   const findings = (plan: string) =>

@@ -1,6 +1,7 @@
 // Validates plans with eventual consistency: which objectives they can meet, and how write conflicts are resolved.
 import { hasUserDatabases, type Plan, type Distributed } from "../../core/plan/plan.ts";
-import { type RuleViolation, ruleError } from "../../core/plan/violation.ts";
+import { type RuleViolation, ruleError, ruleWarning } from "../../core/plan/violation.ts";
+import { canEncryptReplication } from "../../engines/member-tls.ts";
 import type { EngineFacts } from "../contract.ts";
 import { replicaQuorumOf } from "../../core/plan/consistency-level.ts";
 import { electionKeyRules } from "../shared/engine-rules.ts";
@@ -25,6 +26,30 @@ function levelRules(plan: Plan): RuleViolation[] {
   });
 }
 
+/** Without the key, the plan stays valid, because a workload of release 0.1.0 may be running with it. */
+function encryptionRules(plan: Plan): RuleViolation[] {
+  if (canEncryptReplication(plan) || plan.certificates === "none") return [];
+  const path = ["spec", "certificates"];
+  const cause = `${plan.workload.engine} cannot use TLS between its members`;
+  if (plan.certificates === "required")
+    return [
+      ruleError(
+        path,
+        `${cause}: add the tunnel (spec.eastWest), or accept clear text with certificates: none`,
+      ),
+    ];
+  // A plan without addresses is only for labs.
+  return plan.sites.some(({ address }) => address === null)
+    ? []
+    : [
+        ruleWarning(
+          "engine-without-tls",
+          path,
+          `${cause}, so a new workload cannot be created from this plan`,
+        ),
+      ];
+}
+
 export function eventualRules(plan: Plan<Distributed>, facts: EngineFacts): RuleViolation[] {
   const { strategy, workload } = plan;
   if (facts.strategy !== "distributed" || facts.consistency !== "eventual") return [];
@@ -47,13 +72,7 @@ export function eventualRules(plan: Plan<Distributed>, facts: EngineFacts): Rule
         "active/active replication supports only the sample ledger, not user databases: remove this key. To check two existing servers, use 'outlast check --pair'",
       ),
     );
-  if (plan.certificates === "required")
-    violations.push(
-      ruleError(
-        ["spec", "certificates"],
-        "TLS is not yet supported for active/active replication: remove this key",
-      ),
-    );
+  violations.push(...encryptionRules(plan));
   if (strategy.conflicts === undefined && facts.hasConsistencyLevels !== true)
     violations.push({
       level: "warning",

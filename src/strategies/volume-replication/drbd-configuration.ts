@@ -86,4 +86,11 @@ function refuseUnsuitablePlan(plan: Plan): void {
       "spec.sites",
       "add a third site as a diskless tiebreaker, with witness: true",
     );
+  if (plan.eastWest === undefined && plan.certificates !== "none")
+    throw configurationError(
+      "USAGE",
+      "this DRBD configuration would replicate the volume in clear text",
+      "spec.certificates",
+      "add the tunnel (spec.eastWest), or accept clear text with certificates: none",
+    );
 }

@@ -233,5 +233,6 @@ export const RULE_CASES: Readonly<Record<string, RuleCase>> = {
     "203.0.113.10:7422",
   ),
   "site-unreachable-from-gateway": differing("east-west", "sites.2.endpoint", undefined, "203.0.113.10:7420"),
-  "no-certificates": differing(SYNCHRONOUS, "certificates", undefined, "required", ADDRESSES),
+  "no-certificates": differing(SYNCHRONOUS, "certificates", "none", undefined, ADDRESSES),
+  "engine-without-tls": differing("cassandra", "certificates", undefined, "none", ADDRESSES),
 };

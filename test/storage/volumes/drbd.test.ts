@@ -24,7 +24,12 @@ const written = parse(readFileSync("examples/volume.yaml", "utf8")) as {
   spec: { sites: readonly object[] };
 };
 const sites = written.spec.sites.map((site, at) => ({ ...site, address: ADDRESSES[at] }));
-writeFileSync(plan, stringify({ ...written, metadata: { name: "shop" }, spec: { ...written.spec, sites } }));
+const writePlan = (file: string, keys: object) =>
+  writeFileSync(
+    file,
+    stringify({ ...written, metadata: { name: "shop" }, spec: { ...written.spec, sites, ...keys } }),
+  );
+writePlan(plan, { certificates: "none" });
 const secret = join(directory, "secret");
 writeFileSync(secret, "c2l4dGVlbiBvciBtb3Jl+/==\n");
 
@@ -35,6 +40,15 @@ const run = async (args: readonly string[], env: Readonly<Record<string, string>
   });
   return { code, output: `${stdout}${stderr}` };
 };
+
+test("a plan that does not accept clear text gets no configuration", async () => {
+  const file = join(directory, "default.yaml");
+  writePlan(file, {});
+  const args = ["config", "-f", file, "--disk", "/dev/vg0/shop", "--secret", secret];
+  const { code, stdout, stderr } = await runCommand(outlastCommand("volume", "drbd", ...args));
+  assert.deepEqual([code, stdout], [2, ""]);
+  assert.match(stderr, /add the tunnel .* certificates: none/);
+});
 
 test("drbdadm accepts the configuration at each site, and requests a majority quorum", async () => {
   const config = await run(["config", "--disk", "/dev/vg0/shop", "--secret", secret]);
