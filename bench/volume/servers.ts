@@ -8,7 +8,7 @@ import type { LabChange } from "../../src/verify/lab/changes.ts";
 import type { LabSupervisorClient } from "../../src/verify/lab/supervisor-client.ts";
 import { LAB_PLAN_FILE } from "../../src/verify/lab/supervisor/supervisor.ts";
 import { newLabName } from "../../src/verify/sessions/lab-drill.ts";
-import { openLab, provisionLab } from "../../src/verify/sessions/open-lab.ts";
+import { LAB_CERTIFICATES, openLab, provisionLab } from "../../src/verify/sessions/open-lab.ts";
 import { commandOnLabHost } from "../../src/verify/sessions/running-lab.ts";
 import { eventually } from "../../test/support/until.ts";
 import { planOf, psqlCommand, startPostgresql } from "../../test/verify/kubernetes/claims/application.ts";
@@ -44,7 +44,7 @@ export async function startVolumeServers(mode: string, signal: AbortSignal) {
   async function healthyPrimary(): Promise<string> {
     const { code, stdout, stderr } = await run(
       "london",
-      outlastCommand("status", "-f", LAB_PLAN_FILE, "-o", "json"),
+      outlastCommand("status", "-f", LAB_PLAN_FILE, "--certificates", LAB_CERTIFICATES, "-o", "json"),
     );
     if (code !== 0) throw new Error(stdout + stderr);
     return JSON.parse(stdout).status.primary;

@@ -5,6 +5,7 @@ import { dnsZoneOf } from "../../core/routing/application-offer.ts";
 import { siteAddress } from "../../core/plan/site-address.ts";
 import { dataSites, type Plan, PORTS } from "../../core/plan/plan.ts";
 import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
+import { JOIN_TOKEN_FILE } from "../../platform/certificates/join-token.ts";
 import { type DiskKind, LAB_DIRECTORY } from "./disks/disks.ts";
 import { hostDiskPath, type LabConfig, LAB_PLAN_FILE } from "./supervisor/supervisor.ts";
 import { LEDGER_PLAN_FILE, LEDGER_PLAN_NAME, ledgerPlan } from "./standalone-ledger.ts";
@@ -25,6 +26,8 @@ export interface LabOptions {
   readonly disks: DiskKind;
   /** The token required for state-changing requests, shared by all agents of the lab. */
   readonly token: string;
+  /** The lab's own join token, because it must hold no secret of the real sites. Unused unless the plan requires TLS. */
+  readonly joinToken: string;
   /** Added to every agent's command line (the installed engine, positive controls). */
   readonly agentArguments: readonly string[];
   /**
@@ -38,6 +41,7 @@ export interface LabOptions {
 
 /** Relative to the lab's directory. */
 export const LAB_CERTIFICATES_SUBDIRECTORY = "certificates";
+export const LAB_JOIN_TOKEN = `${LAB_CERTIFICATES_SUBDIRECTORY}/${JOIN_TOKEN_FILE}`;
 const TOKEN = "token";
 export const LAB_TOKEN_FILE = `${LAB_DIRECTORY}/${TOKEN}`;
 
@@ -77,6 +81,7 @@ export function labConfig(
         ? {}
         : { [LEDGER_PLAN_NAME]: options.formatPlan(ledgerPlan(daemonPlan)) }),
       [TOKEN]: `${options.token}\n`,
+      ...(plan.certificates === "required" ? { [LAB_JOIN_TOKEN]: options.joinToken } : {}),
       ...(plan.eastWest === undefined ? {} : { [LAB_TUNNEL_SECRET]: labTunnelSecret(options.token) }),
       ...Object.fromEntries(
         Object.entries(bind === null ? {} : bindFiles(bind)).map(([name, text]) => [`${BIND}/${name}`, text]),

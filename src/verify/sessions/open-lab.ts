@@ -10,6 +10,7 @@ import { engineFacts } from "../../engines/table.ts";
 import { type DiskKind, LAB_DIRECTORY } from "../lab/disks/disks.ts";
 import type { LinkDriverKind } from "../lab/link.ts";
 import { LAB_CERTIFICATES_SUBDIRECTORY, labConfig, type LabOptions } from "../lab/lab-config.ts";
+import { formatLabPlan, withLabCertificates } from "../lab/lab-plan.ts";
 import { type Lab, startLab } from "../lab/start-lab.ts";
 import type { LabTopology } from "../lab/topology.ts";
 import { removeCgroupsCommand } from "../../platform/linux/cgroups.ts";
@@ -21,7 +22,7 @@ import {
 import { TUNNEL_TOOLS } from "../../network/east-west/device/tools.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import { requireUserNamespaces } from "../../platform/linux/user-namespaces.ts";
-import { formatPlan } from "../../plan/format.ts";
+import { newJoinToken } from "../../platform/certificates/join-token.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
 import { outlastCommand } from "../../platform/runtime/process.ts";
@@ -163,40 +164,30 @@ export async function openLab(
     printProgress(
       "the lab runs its own BIND instead of the plan's DNS providers, whose propagation delay is not measured",
     );
-  const baseConfig = labConfig(options.clusters === undefined ? plan : await withLabRepository(plan), {
+  const labPlan = withLabCertificates(options.clusters === undefined ? plan : await withLabRepository(plan));
+  const baseConfig = labConfig(labPlan, {
     name: options.name,
     seed: options.seed,
-    // The failovers of a lab must not call the hooks of production.
-    formatPlan: ({ roleChangeHook: _production, ...sitePlan }) =>
-      formatPlan(options.transformPlan?.(sitePlan) ?? sitePlan),
+    formatPlan: (sitePlan) => formatLabPlan(options.transformPlan?.(sitePlan) ?? sitePlan),
     links,
     disks: options.disks ?? "memory",
     outlast: outlastCommand,
     token,
+    joinToken: newJoinToken(plan.name),
     agentArguments: ["--engine", JSON.stringify(engine), ...options.agentArguments],
     standaloneLedger: options.standaloneLedger,
   });
-  // The lab issues its own certificates even if the real sites have some, because its addresses differ.
-  const certificates =
-    plan.certificates !== "required"
-      ? {}
-      : await (await import("../../platform/certificates/lab-certificates.ts")).generateLabCertificates(
-          baseConfig.topology.plan,
-          LAB_CERTIFICATES_SUBDIRECTORY,
-          new Date(systemClock.wall()),
-        );
   const { clusters, agentArguments, sandbox } = options;
-  const withCertificates: typeof baseConfig = {
+  const hostsConfig: typeof baseConfig = {
     ...baseConfig,
-    files: { ...baseConfig.files, ...certificates },
     ...(sandbox === undefined
       ? {}
       : { disks: "directory", disksDirectory: sandbox.disksDirectory, sitesStartBare: true }),
   };
   const config =
     clusters === undefined
-      ? withCertificates
-      : await withClusters(withCertificates, clusters, {
+      ? hostsConfig
+      : await withClusters(hostsConfig, clusters, {
           token,
           agentArguments,
           outlast: outlastCommand,

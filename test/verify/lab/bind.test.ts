@@ -15,6 +15,7 @@ const configOf = async (example: string) =>
     outlast: (...args) => args,
     links: "relay",
     disks: "memory",
+    joinToken: "",
     token: "token",
     agentArguments: [],
   });

@@ -6,7 +6,8 @@
 //                                   └─────► one init per host ──► agent, balancer, resolver, load …
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import { JOIN_TOKEN_FILE } from "../../../platform/certificates/join-token.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { makeDirectory, OWNER_ONLY, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { outlastCommand, signalProcess } from "../../../platform/runtime/process.ts";
@@ -146,7 +147,7 @@ export async function startLabSupervisor(
     await writeFileAtomic(
       join(LAB_DIRECTORY, path),
       text,
-      path === LAB_TUNNEL_SECRET ? OWNER_ONLY : undefined,
+      path === LAB_TUNNEL_SECRET || basename(path) === JOIN_TOKEN_FILE ? OWNER_ONLY : undefined,
     );
   }
 

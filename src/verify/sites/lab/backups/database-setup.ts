@@ -1,6 +1,8 @@
 // Sets up the backups of a user database as a user would (docs/how-to/backup.md): an empty repository, and a backup
 // scheduler at every data site, of which one is active.
 import type { LabProcessSpec } from "../../../lab/supervisor/host.ts";
+import type { Plan } from "../../../../core/plan/plan.ts";
+import { certificatePathsIn } from "../../../../platform/certificates/certificate-directory.ts";
 import { outlastCommand } from "../../../../platform/runtime/process.ts";
 import { newId } from "../../../../platform/runtime/random.ts";
 import { OWNER_ONLY, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
@@ -32,13 +34,20 @@ export async function addFiller(
 /** A shell wrapper that runs its command once the repository has been initialised. */
 const WAIT_FOR_REPOSITORY = 'until [ -e "$0" ]; do sleep 0.5; done; exec "$@"';
 
+/** An etcd workload with TLS admits the scheduler with the certificate that the site's agent has written. */
+function etcdCredentials(host: LabHost): string[] {
+  const { authority, certificate, key } = certificatePathsIn(`${hostDiskPath(host)}/agent/certificates`);
+  return ["env", `ETCDCTL_CACERT=${authority}`, `ETCDCTL_CERT=${certificate}`, `ETCDCTL_KEY=${key}`];
+}
+
 /** The backup scheduler that `outlast install` sets up at every data site. Here it first waits for the repository. */
-export const backupSchedulerProcess = (host: LabHost): LabProcessSpec => {
+export const backupSchedulerProcess = (plan: Plan, host: LabHost): LabProcessSpec => {
   const directory = `${hostDiskPath(host)}/backup`;
   const run = outlastCommand("backup", "run", "-f", LAB_PLAN_FILE, "--folder", directory);
+  const credentials = plan.certificates === "none" ? [] : etcdCredentials(host);
   return {
     name: "backup",
     restart: true,
-    argv: ["sh", "-c", WAIT_FOR_REPOSITORY, `${LAB_REPOSITORY}/config`, ...run],
+    argv: ["sh", "-c", WAIT_FOR_REPOSITORY, `${LAB_REPOSITORY}/config`, ...credentials, ...run],
   };
 };

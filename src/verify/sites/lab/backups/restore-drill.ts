@@ -31,7 +31,7 @@ function drillWith<Installer extends LedgerInstaller>(
   if (installer === undefined) return null;
   return {
     plan: restoreDrillPlan(plan, installer),
-    otherServices: (host) => [backupSchedulerProcess(host)],
+    otherServices: (host) => [backupSchedulerProcess(plan, host)],
     runbookOf({ fault, phasesMs, fillerBytes = 0 }, context, watch) {
       const backups = backupPreparation(context, watch, installer, fillerBytes);
       return {
