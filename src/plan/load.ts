@@ -14,7 +14,10 @@ import {
   withResolvedAddresses,
 } from "./hosts/host-names.ts";
 import { isBalancerOnly } from "./balancer-only/detect.ts";
-import { parsePlan } from "./parse.ts";
+import { parsePlanSource, type PlanSource } from "./parse.ts";
+import { statedValues } from "./creation-defaults.ts";
+import { INSTALLED_PLAN_FILE } from "../platform/runtime/directories.ts";
+import { ifMissingOrForbidden } from "../platform/runtime/files/expected-errors.ts";
 import { namesRecipe } from "./recipe/names-recipe.ts";
 import {
   readAddressCache,
@@ -127,6 +130,30 @@ export async function readPlanText(path: string): Promise<string> {
   return text;
 }
 
+/**
+ * Parses a plan for servers that omits `databases` as `install` does: it has the value of this machine's installed plan of that
+ * name. Without one, it holds user databases if `isAssumedNew`, or if it is valid only so.
+ */
+export async function parseAsInstalled(
+  text: string,
+  path: string,
+  isAssumedNew: boolean,
+): Promise<PlanSource> {
+  const source = parsePlanSource(text, path);
+  if (source.document === null || source.document.spec.workload.databases !== undefined) return source;
+  if (!source.document.spec.sites.every(({ address, endpoint }) => (address ?? endpoint) !== undefined))
+    return source;
+  const installed = statedValues(
+    (await readText(INSTALLED_PLAN_FILE).catch(ifMissingOrForbidden(null))) ?? "",
+  );
+  const hasUserData =
+    installed.name === source.document.metadata.name
+      ? installed.databases === "yours"
+      : isAssumedNew || !("plan" in source.parsed);
+  const completed = hasUserData ? parsePlanSource(text, path, "yours") : source;
+  return "plan" in completed.parsed ? completed : source;
+}
+
 /** `what` holds one line for each error. */
 export const invalidPlanError = (path: string, errors: readonly YamlFinding[]): OutlastError =>
   definiteError(
@@ -143,7 +170,7 @@ export const invalidPlanError = (path: string, errors: readonly YamlFinding[]): 
  */
 export async function checkPlan(path: string, text?: string): Promise<CheckedPlan> {
   const planText = text ?? (await readPlanText(path));
-  const parsed = parsePlan(planText, path);
+  const { parsed } = await parseAsInstalled(planText, path, false);
   if ("plan" in parsed) return { plan: parsed.plan, warnings: parsed.findings };
   if (namesRecipe(planText))
     throw definiteError(

@@ -24,12 +24,14 @@ export interface PlanSource {
   readonly locate: (path: PlanPath) => KeyPosition;
 }
 
-export function parsePlanSource(text: string, fileName: string): PlanSource {
+/** `databases` applies if the plan omits that key. */
+export function parsePlanSource(text: string, fileName: string, databases?: "yours"): PlanSource {
   const yaml = readYaml(text, fileName, "a plan", planDocumentSchema, {
     find: findPlan,
     spellings: PLAN_SPELLINGS,
   });
   const { raw, value: document, locate } = yaml;
+  if (document !== null && databases !== undefined) document.spec.workload.databases ??= databases;
   const plan = document === null ? null : toPlan(document);
   const violations = [
     ...(raw === undefined ? [] : nameRules(raw)),

@@ -68,7 +68,7 @@ export const RUN_BY = {
     failover: ["Original values after a MariaDB failover"],
   },
   "test/docs/security-guide.test.ts": {
-    security: ["Enable TLS", "Users and roles", "Renew certificates", "Revoke a certificate"],
+    security: ["The join token", "Users and roles", "Renew certificates", "Revoke a certificate"],
   },
 } as const satisfies Record<string, Partial<Record<Guide, readonly string[]>>>;
 export type Runner = keyof typeof RUN_BY;

@@ -13,7 +13,7 @@ export const planOption = (description = "plan file"): Option =>
   new Option("-f, --file <plan>", description).env(PLAN_VARIABLE).makeOptionMandatory();
 
 export const certificatesOption = (): Option =>
-  new Option("--certificates <directory>", "directory with TLS certificates, if the plan requires them")
+  new Option("--certificates <directory>", "directory with the join token or TLS certificates")
     .env(CERTIFICATES_VARIABLE)
     .default(CERTIFICATES_DIRECTORY);
 
@@ -27,6 +27,12 @@ export const exporterSiteOption = (): Option =>
   new Option(
     "--site <name>",
     "with --listen: use this site's certificate and require one from clients, if the workload uses TLS",
+  );
+
+export const joinOption = (): Option =>
+  new Option(
+    "--join <file>",
+    "file with the join token; the first site of a new workload creates one instead",
   );
 
 export const outputOption = (formats: readonly string[] = ["text", "json"]): Option =>

@@ -114,6 +114,8 @@ export const agentStatusSchema = z.object({
   /** How long each fact has had its current value, as seen since the agent started (src/failover/agent/api/fact-ages.ts). */
   heldForMs: z.record(z.string(), z.number()).optional(),
   engine: z.object({ kind: z.string(), version: z.string(), source: z.string() }),
+  /** The plan's values that a joining site takes over (src/plan/creation-defaults.ts). */
+  creationValues: z.record(z.string(), z.string()).optional(),
   /** The format versions that this agent understands (docs/reference/formats.md). If absent, each is version 1. */
   formats: z.object({ engine: z.int() }).optional(),
   member: z.object({

@@ -367,6 +367,12 @@ export const hasSingleVoter = ({ sites }: Pick<Plan, "sites">): boolean => sites
 export const hasUserDatabases = ({ workload }: Pick<RoutingPlan, "workload">): boolean =>
   workload?.databases === "yours";
 
+/** The values, as written in a plan, that are fixed when a workload is created (src/plan/creation-defaults.ts). */
+export const creationValuesOf = ({ workload, certificates }: Plan): Record<string, string> => ({
+  databases: workload.databases ?? "ledger",
+  ...(certificates === undefined ? {} : { certificates }),
+});
+
 /** Returns all sites except witnesses. */
 export const dataSites = ({ sites }: Pick<Plan, "sites">): readonly Site[] =>
   sites.filter(({ witness }) => witness !== true);

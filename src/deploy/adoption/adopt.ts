@@ -1,4 +1,6 @@
 // Adopts an existing PostgreSQL server as a site's member: runs every check, describes the changes, and makes them.
+import { describeCreatedToken, prepareJoining, storeJoinToken } from "../joining/prepare-joining.ts";
+import { withClientIdentity } from "../../platform/certificates/tls-identity.ts";
 import { realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteProblem } from "../../core/failover/site-problem.ts";
@@ -60,6 +62,7 @@ export interface AdoptServerOptions extends CertificatesOption {
   readonly site: string;
   readonly data: string;
   readonly agentData?: string;
+  readonly join?: string;
   readonly dryRun?: boolean;
 }
 
@@ -100,7 +103,6 @@ async function prepareAdoption(
           primarySlotName: previousRecord.slot,
         };
   const members = dataMembersOf(plan, site);
-  await loadTlsIdentity(plan, options, options, clock);
   const responses = await querySites(plan, { timeoutMs: ADOPTION_STATUS_TIMEOUT_MS, clock, signal });
   const clusters = clustersOfOthers(responses, site);
   throwIfRefused(checkServerForAdoption(server, data, clusters));
@@ -201,16 +203,16 @@ async function agentStartCommand(
 }
 
 export async function adoptServer(
-  plan: Plan,
+  writtenPlan: Plan,
   options: AdoptServerOptions,
   { print, confirm }: AdoptionDialogue,
   signal: AbortSignal,
 ): Promise<void> {
   const { site } = options;
-  rejectUnknownSites(plan, { "--site": site });
-  const agentData = resolveAgentDirectory(options.agentData, plan.name);
+  rejectUnknownSites(writtenPlan, { "--site": site });
+  const agentData = resolveAgentDirectory(options.agentData, writtenPlan.name);
   const memberDirectory = memberDirectoryOf(agentData);
-  const startCommand = await agentStartCommand(options, plan.name, agentData);
+  const startCommand = await agentStartCommand(options, writtenPlan.name, agentData);
   const record = await readAdoptionRecord(memberDirectory);
   if (record !== null && record.leaving !== null)
     throw adoptionRefusalError(releaseInterrupted(record.dataPath, site));
@@ -221,11 +223,18 @@ export async function adoptServer(
     print(`${record.home ?? record.dataPath} is already adopted. Start its agent with: ${startCommand}`);
     return;
   }
-  const adoption = await prepareAdoption(options, plan, agentData, print, signal);
+  const joining = await prepareJoining(writtenPlan, { kind: "site", name: site }, agentData, options, signal);
+  const plan = joining.plan as Plan;
+  const adoption = await withClientIdentity(plan.certificates === "required" ? joining.identity : null, () =>
+    prepareAdoption(options, plan, agentData, print, signal),
+  );
   for (const line of describeAdoptionChanges({ plan, memberDirectory, ...adoption })) print(line);
   if (options.dryRun === true) return;
   await confirm();
   await using lock = await lockAgentDirectory(agentData, site);
+  await storeJoinToken(options.certificates, joining.newToken, null);
+  if (joining.createsToken) print(describeCreatedToken(options.certificates));
+  await loadTlsIdentity(plan, options, options, clock);
   const { primaryAddress, members } = adoption;
   const primary = members.find(({ address }) => address === primaryAddress)?.name;
   if (primary !== undefined) {

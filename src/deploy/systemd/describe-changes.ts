@@ -39,6 +39,8 @@ export function describeUninstallStep(removal: UninstallStep): string {
       return `remove ${removal.path}`;
     case "tree":
       return `remove ${removal.path}${removal.isKeptWithSpool ? ", unless the backup scheduler leaves unarchived WAL or binlog" : ""}`;
+    case "token":
+      return `give ${removal.path} to root`;
     case "leave":
       return "remove this site from the cluster membership";
     case "data":

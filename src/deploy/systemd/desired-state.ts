@@ -20,6 +20,8 @@ export interface DesiredDirectory {
 export interface DesiredFile {
   readonly path: string;
   readonly text: string;
+  /** Only root and this user's group may read the file. If absent, everybody may. */
+  readonly reader?: string;
 }
 
 export interface DesiredInstall {
@@ -37,7 +39,7 @@ export interface DesiredInstall {
   readonly cluster: InstallRecord["cluster"];
   /** Parents come first. */
   readonly directories: readonly DesiredDirectory[];
-  /** The files are world-readable, and writable only by root. */
+  /** The files are writable only by root. */
   readonly files: readonly DesiredFile[];
   readonly units: readonly SystemdUnit[];
 }
@@ -120,7 +122,8 @@ export function desiredInstall(options: DesiredInstallOptions): DesiredInstall {
       })),
     ],
     files: [
-      { path: INSTALL_PATHS.plan, text: options.planText },
+      // A hook's URL or a program's arguments may hold a secret.
+      { path: INSTALL_PATHS.plan, text: options.planText, reader: owner ?? "root" },
       ...units.map(({ name, text }) => ({ path: `${INSTALL_PATHS.units}/${name}`, text })),
       NEEDRESTART_EXCLUSION,
       ...(options.hasDnf === true ? [DNF_PROTECTION] : []),

@@ -7,7 +7,13 @@ import { hasSingleVoter, hasWorkload, type Plan, type RoutingPlan, siteOf } from
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { textTable } from "../../core/text/text-table.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { LAUNCHER_FILE } from "../../platform/runtime/directories.ts";
+import {
+  describeCreatedToken,
+  type PreparedJoining,
+  prepareJoining,
+  storeJoinToken,
+} from "../joining/prepare-joining.ts";
+import { CERTIFICATES_DIRECTORY, LAUNCHER_FILE } from "../../platform/runtime/directories.ts";
 import { fileSize, readUserText } from "../../platform/runtime/files/files.ts";
 import { executableDirectories, interruptSignal } from "../../platform/runtime/process.ts";
 import { checkExistingData } from "../../strategies/wiring/check-existing-data.ts";
@@ -51,7 +57,7 @@ import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts"
 
 export interface InstallOptions {
   readonly file: string;
-
+  readonly join?: string;
   readonly data?: string;
   readonly user?: string;
   readonly dryRun?: boolean;
@@ -77,6 +83,9 @@ function describeFirewallPorts(plan: RoutingPlan, target: InstallTarget): string
   return `Allow these ports in your firewall, and all traffic on the loopback interface:\n${table.replace(/\n$/, "").replaceAll(/^(?=.)/gm, "  ")}`;
 }
 
+const dataDirectoryOf = ({ name }: RoutingPlan, { data }: InstallOptions): string =>
+  data === undefined ? installedDataDirectory(name) : resolve(data);
+
 export async function installOnThisMachine(
   plan: RoutingPlan,
   target: InstallTarget,
@@ -85,6 +94,25 @@ export async function installOnThisMachine(
 ): Promise<void> {
   installTargetAddress(plan, target);
   const signal = interruptSignal();
+  const agentDirectory = hasWorkload(plan) && target.kind === "site" ? dataDirectoryOf(plan, options) : null;
+  const joiningOptions = { ...options, certificates: CERTIFICATES_DIRECTORY };
+  const joining = await prepareJoining(plan, target, agentDirectory, joiningOptions, signal);
+  if (resolve(options.file) === INSTALL_PATHS.plan && joining.planText !== (await readUserText(options.file)))
+    throw usageError(
+      "the installed plan must state spec.workload.databases and spec.certificates, and install does not edit this file",
+      options.file,
+      "add both keys, or keep the plan elsewhere and let install write this copy",
+    );
+  await install(joining, target, options, print, signal);
+}
+
+async function install(
+  { plan, planText, newToken, createsToken }: PreparedJoining,
+  target: InstallTarget,
+  options: InstallOptions,
+  print: (line: string) => void,
+  signal: AbortSignal,
+): Promise<void> {
   const program = { path: LAUNCHER_FILE, nodeDirectory: nodeDirectoryForService(process.execPath) };
   const workloadPlan = hasWorkload(plan) ? plan : null;
   if (workloadPlan === null && options.data !== undefined)
@@ -103,8 +131,7 @@ export async function installOnThisMachine(
       "omit --user; the services of this site run as root",
     );
   if (options.dryRun !== true) await checkInstallPrerequisites(plan, target, program, mountsDisk, signal);
-  const dataDirectory =
-    options.data === undefined ? installedDataDirectory(plan.name) : resolve(options.data);
+  const dataDirectory = dataDirectoryOf(plan, options);
   if (hasData) await checkExistingData(workloadPlan, dataDirectory);
   const desired = desiredInstall({
     ...(mountsDisk
@@ -114,7 +141,7 @@ export async function installOnThisMachine(
     workload: plan.name,
     engine: workloadPlan?.workload.engine ?? null,
     target,
-    planText: await readUserText(options.file),
+    planText,
     program,
     dataDirectory,
     balancerDirectory: installedBalancerDirectory(plan.name),
@@ -141,12 +168,15 @@ export async function installOnThisMachine(
     await checkSiteSoftware(software, { ...services, progress: print }, signal);
   }
   const description = `${target.kind === "region" ? "the gateway of" : target.kind} ${target.name} of ${plan.name}`;
-  if (changes.length === 0) print(`This machine is ${description}; nothing needs to change.`);
+  if (changes.length === 0 && newToken === null)
+    print(`This machine is ${description}; nothing needs to change.`);
   else {
     print(
       `This machine ${machine.record?.services.length ? "is" : "becomes"} ${description}. ${options.dryRun === true ? "Planned changes" : "Changes"}:`,
     );
     for (const change of changes) print(`  ${describeInstallChange(change)}`);
+    if (newToken !== null)
+      print(`  ${createsToken ? "create" : "store"} the join token in ${CERTIFICATES_DIRECTORY}`);
   }
   print(describeFirewallPorts(plan, target));
   if (options.dryRun === true) {
@@ -154,9 +184,13 @@ export async function installOnThisMachine(
     if (addressProblem !== null) print(`warning: ${addressProblem}`);
     return;
   }
+  // The token is stored first, so that an interrupted run never leaves a plan that requires a token without one.
+  await storeJoinToken(CERTIFICATES_DIRECTORY, newToken, desired.account);
+  if (createsToken) print(describeCreatedToken(CERTIFICATES_DIRECTORY));
   if (changes.length > 0) {
     await saveInstallRecord(nextInstallRecord(desired, changes, machine.record));
     await applyChanges(changes, machine.services !== null);
+    await storeJoinToken(CERTIFICATES_DIRECTORY, null, desired.account); // The account may be new.
   }
   if (machine.services !== null) {
     // The tunnel starts first, so that its failure is reported as its own.
@@ -202,7 +236,7 @@ function printNextSteps(
   const alreadyRunning = names.filter((name) => !started.has(name));
   if (!hasUpdatedFile || alreadyRunning.length === 0) return;
   print(
-    `Running services still use the old plan. Run this on one site at a time${engine === null ? "" : ", the primary last (docs/tutorials/postgresql-on-three-servers.md)"}:`,
+    `Running services still use the old plan. Run this on one site at a time${engine === null ? "" : ", the primary last (docs/how-to/install.md)"}:`,
   );
   for (const name of alreadyRunning)
     print(`  systemctl ${name.includes("agent") ? "reload" : "restart"} ${name}`);

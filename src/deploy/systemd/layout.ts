@@ -2,6 +2,7 @@
 // plan, because all plans use the same ports, routing rules and private address behind the fence.
 import { join } from "node:path";
 import { gatewayMemberName, hostMemberName } from "../../core/plan/east-west.ts";
+import { INSTALLED_PLAN_FILE } from "../../platform/runtime/directories.ts";
 
 export interface InstallTarget {
   /** A site runs an agent and a DNS server. A client region runs a gateway. A host only joins the tunnel. */
@@ -27,7 +28,7 @@ const STATE = "/var/lib/outlast";
 
 export const INSTALL_PATHS = {
   configuration: CONFIGURATION,
-  plan: join(CONFIGURATION, "plan.yaml"),
+  plan: INSTALLED_PLAN_FILE,
   /** The backup role's password, in PostgreSQL's pgpass format. */
   backupPasswords: join(CONFIGURATION, "pgpass"),
   units: "/etc/systemd/system",

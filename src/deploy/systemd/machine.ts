@@ -13,6 +13,7 @@ import type { DesiredInstall } from "./desired-state.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 
 const READABLE = 0o644;
+const GROUP_READABLE = 0o640;
 const TRAVERSABLE = 0o755;
 const FIND_TIMEOUT_MS = 60_000;
 const CHOWN_TIMEOUT_MS = 600_000;
@@ -112,11 +113,15 @@ export async function applyInstallChange(change: InstallChange): Promise<void> {
       await chmod(path, mode);
       return;
     }
-    case "file":
-      await mkdir(dirname(change.file.path), { recursive: true });
-      await writeFileAtomic(change.file.path, change.file.text, READABLE);
-      await chmod(change.file.path, READABLE);
+    case "file": {
+      const { path, text, reader } = change.file;
+      const mode = reader === undefined ? READABLE : GROUP_READABLE;
+      await mkdir(dirname(path), { recursive: true });
+      await writeFileAtomic(path, text, mode);
+      if (reader !== undefined) await chown(path, 0, (await accountIds(reader))?.group ?? 0);
+      await chmod(path, mode);
       return;
+    }
     case "enable":
     case "start":
       return;

@@ -1,5 +1,7 @@
 // Computes what uninstall removes: only what the installation record lists, and only if it is unmodified. Pure.
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
+import { JOIN_TOKEN_FILE } from "../../platform/certificates/join-token.ts";
+import { CERTIFICATES_DIRECTORY } from "../../platform/runtime/directories.ts";
 import { spoolDirectory } from "../../storage/proof/unsent.ts";
 import { keptSpoolWarning, remainingSlotWarnings } from "./backup-remains.ts";
 import type { ServiceStates } from "./changes.ts";
@@ -19,6 +21,7 @@ export interface InstalledState {
   /** Whether to delete the data too, which the user confirms by typing the workload's name. */
   readonly withData: boolean;
   readonly hasData: boolean;
+  readonly hasJoinToken?: boolean;
   /** Whether the backup scheduler has left WAL or binlog that it could not archive. Known only once it has stopped. */
   readonly hasSpool?: boolean;
 }
@@ -26,6 +29,8 @@ export interface InstalledState {
 export type UninstallStep =
   | { readonly action: "stop"; readonly service: string }
   | { readonly action: "file" | "data"; readonly path: string }
+  /** Gives a site's join token to root. It is never deleted, because it may be the only key to the backups. */
+  | { readonly action: "token"; readonly path: string }
   /** A "tree" holds downloads, the last route, the backup scheduler's work directory or the tunnel's state. */
   | { readonly action: "tree"; readonly path: string; readonly isKeptWithSpool?: true }
   /** Removes the site from its etcd cluster, because a site without data must not vote. */
@@ -68,6 +73,8 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
     ].includes(path),
   );
   const keepsData = dataDirectory !== null && installed.hasData && !installed.withData;
+  const token = installed.hasJoinToken === true ? `${CERTIFICATES_DIRECTORY}/${JOIN_TOKEN_FILE}` : null;
+  const keepsToken = token !== null && record.target.kind === "site" && record.engine !== null;
   return {
     removals: [
       ...record.services
@@ -96,6 +103,14 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
         path,
         ...(mayKeepSpool && spoolNeeds.includes(path) ? { isKeptWithSpool: true as const } : {}),
       })),
+      ...(token === null || keepsData || keepsSpool
+        ? []
+        : keepsToken
+          ? [{ action: "token" as const, path: token }]
+          : [
+              { action: "file" as const, path: token },
+              { action: "folder" as const, path: CERTIFICATES_DIRECTORY },
+            ]),
       // Children before parents.
       ...directories
         .filter((path) => !trees.includes(path))
@@ -113,6 +128,11 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
           ]
         : []),
       ...(keepsData && account !== null ? [`the user ${account} is kept, because it owns the data`] : []),
+      ...(keepsToken
+        ? [
+            `${token} is kept, because it opens the backups and admits a site: delete it if this machine is not to rejoin and you have another copy`,
+          ]
+        : []),
       ...remainingSlotWarnings(record, installed.files[INSTALL_PATHS.plan]),
       ...(keepsSpool ? [keptSpoolWarning(record)] : []),
     ],

@@ -1,6 +1,13 @@
 // Removes what an installation created on this machine, and nothing else.
+import { chown } from "node:fs/promises";
+import { loadRoutingPlan } from "../../plan/load.ts";
+import { JOIN_TOKEN_FILE } from "../../platform/certificates/join-token.ts";
+import { loadTlsIdentity } from "../../platform/certificates/load-identity.ts";
+import { systemClock } from "../../platform/runtime/clock.ts";
+import { CERTIFICATES_DIRECTORY } from "../../platform/runtime/directories.ts";
+import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 import { join } from "node:path";
-import { definiteError, usageError } from "../../core/outcome.ts";
+import { definiteError, OutlastError, usageError } from "../../core/outcome.ts";
 import { holdsSpool } from "../../engines/backup/work-directory.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
 import { removeSiteFence } from "../../failover/fence/remove-site-fence.ts";
@@ -121,6 +128,9 @@ export async function uninstallFromThisMachine(
     services: await readServiceStates(record.services),
     directories: await existingDirectories(record.directories),
     withData: withData !== undefined,
+    hasJoinToken: (await listDirectory(CERTIFICATES_DIRECTORY).catch(ifMissingOrForbidden([""]))).includes(
+      JOIN_TOKEN_FILE,
+    ),
     hasData: record.dataDirectory !== null && (await directoryHasContent(record.dataDirectory)),
   };
   const preview = planUninstall(record, machineState);
@@ -131,6 +141,7 @@ export async function uninstallFromThisMachine(
   for (const line of preview.keptMessages) print(line);
   if (dryRun === true) return;
 
+  if (preview.removals.some(({ action }) => action === "leave")) await loadSiteIdentity(record, print);
   const stopSteps = preview.removals.filter((removal) => removal.action === "stop");
   for (const removal of stopSteps) await stopService(removal.service);
   await refuseWhileRunning(record);
@@ -175,6 +186,10 @@ async function performRemoval(
     case "file":
     case "tree":
       return await removeTree(removal.path);
+    case "token":
+      // Root takes it, so that the services' user can be removed.
+      for (const path of [CERTIFICATES_DIRECTORY, removal.path]) await chown(path, 0, 0);
+      return;
     case "leave":
       return print(await leaveEtcdCluster(target.name, removal.cluster, interruptSignal()));
     case "data": {
@@ -202,6 +217,17 @@ async function performRemoval(
 // forever, and the next failure could cost them their quorum.
 
 const CALL_TIMEOUT_MS = 3_000;
+
+/** Must run while the plan is installed. A site without a usable certificate can still be removed from this machine. */
+async function loadSiteIdentity({ target }: InstallRecord, print: (line: string) => void): Promise<void> {
+  try {
+    const plan = await loadRoutingPlan(INSTALL_PATHS.plan);
+    await loadTlsIdentity(plan, { certificates: CERTIFICATES_DIRECTORY }, { site: target.name }, systemClock);
+  } catch (cause) {
+    if (!(cause instanceof OutlastError)) throw cause;
+    print(`warning: the other sites are contacted without a certificate: ${cause.failure.what}`);
+  }
+}
 
 /** Returns a message for the user. Idempotent. */
 async function leaveEtcdCluster(

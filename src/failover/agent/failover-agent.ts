@@ -225,6 +225,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   stack.use(
     await startAgentServer(spec.address, {
       site,
+      plan: options.plan,
       status: statusProvider.status,
       report: statusProvider.report,
       peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),

@@ -149,6 +149,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   stack.use(
     await startAgentServer(self.address, {
       site,
+      plan: options.plan,
       status: () => ({
         ...witnessStatus(observations()),
         problems: storeFilter.problems(),

@@ -23,6 +23,8 @@ export interface EnsureCertificatesOptions extends CertificateDirectories {
   readonly dueWithinDays: number;
   /** If null, a missing CA is created. Otherwise a missing CA is an error, and this text is its remedy. */
   readonly missingCaHint: string | null;
+  /** Whether to create the anonymous `people` certificate. An existing one is renewed in any case. */
+  readonly withSharedCertificate?: boolean;
   readonly now: Date;
 }
 
@@ -33,7 +35,7 @@ export interface EnsuredCertificate {
   readonly endsAt: Date;
 }
 
-/** Selects the site CA (sites, gateways and `sharedCertificate`) or the user CA. */
+/** Selects the site CA (sites, gateways and `people`) or the user CA. */
 type CaKind = "sites" | "persons";
 const CA_NAMES = { sites: "Outlast authority", persons: "Outlast authority of persons" } as const;
 
@@ -80,24 +82,20 @@ export async function ensureCertificates(
     (await readCa(options.caDirectory)) === null &&
     (await siteCaCertificate(options)) !== null;
   const ensured =
-    usesExternalCa || options.tokenCa !== undefined
-      ? []
-      : await ensurePlanCertificates(options, users.length > 0);
+    usesExternalCa || options.tokenCa !== undefined ? [] : await ensurePlanCertificates(options);
   if (users.length > 0) ensured.push(...(await ensureUserCertificates(options, users)));
   await distributeTrustFiles(options);
   return ensured;
 }
 
-/** `hasNamedUsers` means that named users exist. The anonymous `sharedCertificate` certificate is then renewed, but never created. */
-async function ensurePlanCertificates(
-  options: EnsureCertificatesOptions,
-  hasNamedUsers: boolean,
-): Promise<EnsuredCertificate[]> {
+async function ensurePlanCertificates(options: EnsureCertificatesOptions): Promise<EnsuredCertificate[]> {
   const { plan, directory, caDirectory, now } = options;
   const sharedCertificate = await inspectHolderCertificate(directory, ANONYMOUS_OPERATORS, now);
-  const holders = certificateHolders(plan).filter(
-    (holder) => holder !== ANONYMOUS_OPERATORS || !hasNamedUsers || "pems" in sharedCertificate,
-  );
+  const wantsShared =
+    options.withSharedCertificate === true ||
+    "pems" in sharedCertificate ||
+    sharedCertificate.failure.code === "CERTIFICATE_EXPIRED";
+  const holders = certificateHolders(plan).filter((holder) => holder !== ANONYMOUS_OPERATORS || wantsShared);
   const authority = await ensureCa(options, "sites", holders);
   await addToCrl(caDirectory, authority, [], now);
   return await ensureHolderCertificate(options, authority, caDirectory, authority.certificate, holders);

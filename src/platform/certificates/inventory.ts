@@ -47,12 +47,10 @@ async function readCertificates(
   // Certificates from a join token have no files here, and need no attention.
   if ((await readJoinToken(directory, plan.name)) !== null)
     return states.filter(([, each]) => !("failure" in each && each.failure.code === "CERTIFICATE_MISSING"));
-  // The shared certificate is optional once there are named users.
+  // The shared certificate is optional.
   return states.filter(
     ([holder, each]) =>
-      holder !== ANONYMOUS_OPERATORS ||
-      users.length === 0 ||
-      !("failure" in each && each.failure.code === "CERTIFICATE_MISSING"),
+      holder !== ANONYMOUS_OPERATORS || !("failure" in each && each.failure.code === "CERTIFICATE_MISSING"),
   );
 }
 

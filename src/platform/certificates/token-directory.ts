@@ -1,6 +1,6 @@
 // Manages a certificates directory that has a join token: stores the token, hands out tokens for other machines, and lets
 // the commands for users and revocation use the token's CA.
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import type { RoutingPlan } from "../../core/plan/plan.ts";
 import { makeDirectory, OWNER_ONLY, writeFileAtomic } from "../runtime/files/files.ts";
@@ -16,6 +16,7 @@ export const missingJoinToken = (what: string, where: string, next: string): Out
   definiteError("JOIN_TOKEN_MISSING", 2, what, where, next);
 
 export async function writeJoinToken(directory: string, text: string): Promise<void> {
+  await makeDirectory(dirname(directory)); // Its other files are for everybody.
   await makeDirectory(directory, OWNER_ONLY_DIRECTORY);
   await writeFileAtomic(join(directory, JOIN_TOKEN_FILE), text, OWNER_ONLY);
 }

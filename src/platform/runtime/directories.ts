@@ -56,6 +56,7 @@ export const driverEnvironment = () => ({
   home: homedir(),
 });
 
+export const INSTALLED_PLAN_FILE = "/etc/outlast/plan.yaml";
 export const CERTIFICATES_VARIABLE = "OUTLAST_CERTIFICATES";
 export const CERTIFICATES_DIRECTORY = "/etc/outlast/certificates";
 

@@ -82,6 +82,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   stack.use(
     await startAgentServer(spec.address, {
       site,
+      plan: options.plan,
       status: () => status(),
       report: () => report(),
       peerRestarted: onPeerRestart,

@@ -9,7 +9,12 @@ import { engineFacts } from "../../engines/table.ts";
 import { formatSize } from "../../core/text/units.ts";
 import { readExistingReplica } from "../../storage/volumes/member/existing-replica.ts";
 import { defaultCacheDirectory } from "../../platform/runtime/directories.ts";
+import { listDirectory } from "../../platform/runtime/files/files.ts";
 import { strategyOf } from "../table.ts";
+
+/** Whether an agent has run in this directory. */
+export const holdsMember = async (dataDirectory: string): Promise<boolean> =>
+  (await listDirectory(dataDirectory)).some((name) => name === "store" || name === "member.log");
 
 /** `dataDirectory` is the agent's directory. Throws DATA_OF_ANOTHER_KIND or VOLUME_OF_ANOTHER (exit 4). */
 export async function checkExistingData(plan: Plan, dataDirectory: string): Promise<void> {

@@ -9,8 +9,7 @@ import { analyseBalancerOnlyPlan, balancerExplanationLines } from "../../plan/ba
 import { isBalancerOnly } from "../../plan/balancer-only/detect.ts";
 import { parseBalancerOnlyPlan } from "../../plan/balancer-only/parse.ts";
 import { assertHostsResolved, resolveHosts } from "../../plan/hosts/resolve-hosts.ts";
-import { invalidPlanError } from "../../plan/load.ts";
-import { parsePlanSource } from "../../plan/parse.ts";
+import { invalidPlanError, parseAsInstalled } from "../../plan/load.ts";
 import { namesRecipe } from "../../plan/recipe/names-recipe.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import { evidenceDirectory } from "../../platform/runtime/directories.ts";
@@ -137,7 +136,7 @@ export async function checkPlanFile(
   if (isBalancerOnly(text)) return await checkBalancerOnlyPlan(text, file, { output, strict });
   const evidence = await readDrillEvidence(options.evidence ?? evidenceDirectory(), systemClock);
   if (namesRecipe(text)) return await checkRecipePlan(text, file, evidence, { output, strict });
-  const source = parsePlanSource(text, file);
+  const source = await parseAsInstalled(text, file, true);
   const { parsed } = source;
   const hosts = "plan" in parsed ? await resolveHosts(parsed.plan, { addresses: {}, pinnedIn: null }) : [];
   const proof =

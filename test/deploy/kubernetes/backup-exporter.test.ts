@@ -46,6 +46,7 @@ test("if the plan requires certificates, only clients with a valid one read the 
     days: 60,
     dueWithinDays: 0,
     missingCaHint: null,
+    withSharedCertificate: true,
     now,
   });
   await revokeCertificates({ plan, directory, caDirectory: authorityDirectory }, revoked.name, now);

@@ -14,15 +14,15 @@ const PROGRESS_WRITES = 20;
 export const psqlCommand = (sql: string, database = "postgres", options = ""): string =>
   `runuser -u postgres -- psql -XAtq ${options} -c "${sql}" ${database}`;
 
+export const CREATE_PAYMENTS =
+  "CREATE TABLE payments (id int PRIMARY KEY); GRANT ALL ON ALL TABLES IN SCHEMA public TO app";
+
 /** Creates the application's role and data on a primary. pg_hba.conf must admit the role `app`. */
 export const CREATE_SHOP = [
   psqlCommand("CREATE ROLE app LOGIN PASSWORD 'app-password'"),
   psqlCommand("CREATE DATABASE shop OWNER app"),
   "runuser -u postgres -- pgbench --initialize --quiet shop",
-  psqlCommand(
-    "CREATE TABLE payments (id int PRIMARY KEY); GRANT ALL ON ALL TABLES IN SCHEMA public TO app",
-    "shop",
-  ),
+  psqlCommand(CREATE_PAYMENTS, "shop"),
 ].join(" && ");
 
 const PAY = `WITH payment AS (INSERT INTO payments VALUES ($1))
@@ -35,20 +35,22 @@ export const AUDIT_QUERY =
 export interface LiveClient extends AsyncDisposable {
   /** Waits until one server other than `except` has acknowledged several more writes, and returns its name. */
   nextWrites(except?: string): Promise<string>;
+  /** The last error of each server that has had one. */
+  errors(): Readonly<Record<string, string>>;
   stop(): Promise<void>;
   /** Checks that psql's output for AUDIT_QUERY has every acknowledged write, and consistent balances. */
   assertComplete(audit: string, where: string): void;
 }
 
-/** `addresses` maps the servers' names to their addresses. */
-export function startLiveClient(addresses: Readonly<Record<string, string>>): LiveClient {
+/** `addresses` maps the servers' names to their addresses. With `ca`, the client verifies them over TLS. */
+export function startLiveClient(addresses: Readonly<Record<string, string>>, ca?: string): LiveClient {
   const acknowledged: { readonly id: number; readonly server: string }[] = [];
   const errors = new Map<string, string>();
   const stopping = new AbortController();
   let lastId = 0;
 
   const writeUntilError = async (server: string, host: string) => {
-    const client = shopClient(host);
+    const client = shopClient(host, ca);
     try {
       await client.connect();
       while (!stopping.signal.aborted) {
@@ -87,6 +89,7 @@ export function startLiveClient(addresses: Readonly<Record<string, string>>): Li
         throw new Error(`the client cannot write: ${JSON.stringify(Object.fromEntries(errors))}`, { cause });
       });
     },
+    errors: () => Object.fromEntries(errors),
     stop,
     assertComplete(audit, where) {
       const [accounts, balance, ids = ""] = audit.trim().split("|");
@@ -116,13 +119,14 @@ export async function admitsClients(host: string): Promise<boolean> {
   }
 }
 
-function shopClient(host: string): pg.Client {
+function shopClient(host: string, ca?: string): pg.Client {
   const client = new pg.Client({
     host,
     port: 5432,
     user: "app",
     password: "app-password",
     database: "shop",
+    ...(ca === undefined ? {} : { ssl: { ca, host } }),
     connectionTimeoutMillis: TIMEOUT_MS,
     query_timeout: TIMEOUT_MS,
   });

@@ -11,16 +11,6 @@ export interface ManualCommand {
   readonly command: string;
 }
 
-interface PlanParts {
-  readonly spec: { readonly sites: readonly unknown[]; readonly links: readonly unknown[] };
-}
-
-export interface ManualPage {
-  readonly typed: readonly ManualCommand[];
-  /** The initial plan, and the plan with the added site. */
-  readonly plans: readonly [string, string];
-}
-
 /**
  * Returns the commands of a page's `sh` blocks that follow a comment `# On SERVER` or `# On every server`, each with its nearest heading.
  * Blocks without such a comment are examples, and are left out.
@@ -44,33 +34,44 @@ export function manualCommands(text: string): readonly ManualCommand[] {
 export const manualPlans = (text: string): readonly string[] => blocksOf(text, "yaml");
 
 /** Reads a page as a reader with another major version of PostgreSQL does, who replaces the one in its plan. */
-export function readPageFor(path: string, postgresqlVersion: string): string {
-  const text = readFileSync(path, "utf8");
+export function readPageFor(
+  path: string,
+  postgresqlVersion: string,
+  text = readFileSync(path, "utf8"),
+): string {
   const written = /engine: postgresql, version: "(\d+)"/.exec(text)?.[1];
   if (written === undefined) throw new Error(`${path} has no plan with a PostgreSQL version`);
   return text.replaceAll(new RegExp(`(?<![\\w.])${written}(?![\\w.])`, "g"), postgresqlVersion);
 }
 
-export const SERVERS_TUTORIAL = "docs/tutorials/postgresql-on-three-servers.md";
+export interface ServersPages {
+  readonly tutorial: readonly ManualCommand[];
+  readonly installGuide: readonly ManualCommand[];
+  /** The tutorial's plan, then with the guide's gateway, and then with its added site too. */
+  readonly plans: readonly [string, string, string];
+  /** The statements that create the tutorial's database. */
+  readonly sql: string;
+}
 
-export function readServersPage(postgresqlVersion?: string): ManualPage {
-  const text =
-    postgresqlVersion === undefined
-      ? readFileSync(SERVERS_TUTORIAL, "utf8")
-      : readPageFor(SERVERS_TUTORIAL, postgresqlVersion);
-  const typed = manualCommands(text);
-  const [first = "", added = ""] = manualPlans(text);
-  const plan = parse(first) as PlanParts;
-  const more = parse(added) as PlanParts;
-  const together = {
-    ...plan,
-    spec: {
-      ...plan.spec,
-      sites: [...plan.spec.sites, ...more.spec.sites],
-      links: [...plan.spec.links, ...more.spec.links],
-    },
+/** Appends the lists in the `spec` of an excerpt to those of the plan. */
+function extendPlan(plan: string, excerpt: string): string {
+  const document = parse(plan);
+  for (const [key, items] of Object.entries<unknown[]>(parse(excerpt).spec))
+    document.spec[key] = [...(document.spec[key] ?? []), ...items];
+  return stringify(document);
+}
+
+export function readServersPages(postgresqlVersion = "17"): ServersPages {
+  const tutorial = readPageFor("docs/tutorials/postgresql-on-three-servers.md", postgresqlVersion);
+  const guide = readFileSync("docs/how-to/install.md", "utf8");
+  const [[first = ""], [gateway = "", site = ""]] = [manualPlans(tutorial), manualPlans(guide)];
+  const withGateway = extendPlan(first, gateway);
+  return {
+    tutorial: manualCommands(tutorial),
+    installGuide: manualCommands(guide),
+    plans: [first, withGateway, extendPlan(withGateway, site)],
+    sql: blocksOf(tutorial, "sql").join(""),
   };
-  return { typed, plans: [first, stringify(together)] };
 }
 
 /** Maps the name of each site in a plan to its address. */

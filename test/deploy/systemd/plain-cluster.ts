@@ -17,8 +17,8 @@ export interface AdoptionGuide {
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-export function readAdoptionGuide(postgresqlVersion: string): AdoptionGuide {
-  const text = readPageFor("docs/how-to/adopt.md", postgresqlVersion);
+export function readAdoptionGuide(postgresqlVersion: string, page?: string): AdoptionGuide {
+  const text = readPageFor("docs/how-to/adopt.md", postgresqlVersion, page);
   const [plan = ""] = manualPlans(text);
   return { commands: manualCommands(text), plan, addresses: siteAddresses(plan) };
 }

@@ -47,7 +47,20 @@ export async function startManualPageSession(
     if (command.startsWith("export ")) exported.set(name, `${earlier}${command}; `);
     return server(name).type(`${earlier}${command}`, timeoutMs);
   };
+  /** The manual says in words that the file of `--join` is copied from another server. */
+  const carryToken = async (name: string, command: string) => {
+    const file = /--join ([\w-]+)/.exec(command)?.[1];
+    if (file === undefined) return;
+    for (const source of [name, ...servers.keys()]) {
+      const { stdout } = await ask(source, `cat ${file} || cat /etc/outlast/certificates/${file}`);
+      if (stdout === "") continue;
+      if (source !== name) await ask(name, writeCommand(file, stdout));
+      return;
+    }
+    assert.fail(`no server has the file ${file}`);
+  };
   const type = async (name: string, command: string, timeoutMs?: number) => {
+    await carryToken(name, command);
     const untilMs = clock.nowMs() + HEALTHY_TIMEOUT_MS;
     for (;;) {
       const { code, stdout, stderr } = await ask(name, command, timeoutMs);
@@ -104,3 +117,7 @@ export const writeCommand = (path: string, text: string): string => `cat >${path
 
 export const logStep = (step: string): void =>
   void process.stdout.write(`${process.uptime().toFixed(0)} s: ${step}\n`);
+
+/** Creates the file join-token, so that all sites can be installed at once with `--join join-token`. */
+export const createTokenCommand = (plan: string): string =>
+  `outlast certificates token -f ${plan} --create --certificates new >join-token`;

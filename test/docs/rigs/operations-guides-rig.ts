@@ -19,7 +19,7 @@ import { until } from "../../support/until.ts";
 import { blocksOf } from "../markdown.ts";
 import { textOf } from "../operations-guides.ts";
 import { pathWithOutlast } from "../outlast-on-path.ts";
-import { readServersPage } from "../../deploy/systemd/manual-page.ts";
+import { readServersPages } from "../../deploy/systemd/manual-page.ts";
 import {
   administer,
   rigMemberDirectory,
@@ -96,7 +96,7 @@ const firstSteps: Chapter = async (_agents, { follow }) => {
   });
 
   // The tutorial's plan, with the keys that the runbook changes.
-  const ledger = parse(readServersPage().plans[0]) as { readonly spec: object };
+  const ledger = parse(readServersPages().plans[0]) as { readonly spec: object };
   const edited = parse(blocksOf(textOf("failover"), "yaml")[0] ?? "") as { readonly spec: object };
   await writeFile(
     join(directory, "ledger.yaml"),

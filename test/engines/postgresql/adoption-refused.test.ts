@@ -47,6 +47,8 @@ spec:
   strategy: { kind: transaction-replication, mode: synchronous, candidates: [paris, rome, oslo] }
   objectives: [{ survive: site, recoveryTime: 5s, recoveryPoint: 0s }]
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
+  backup: { external: true }
+  certificates: none
 `;
 
 const isRoot = process.getuid?.() === 0;
@@ -253,11 +255,11 @@ describe("adoption checks", { skip: !hasUser && "as root, where there is a user 
     rmSync(small, { recursive: true });
   });
 
-  test("a plan that requires certificates, which are not there yet", async () => {
-    writeFileSync(plan, `${PLAN}  certificates: required\n`);
-    const { code, output } = await adopt("paris", "--yes", "--certificates", join(directory, "certificates"));
+  test("a site other than the first, without the join token", async () => {
+    writeFileSync(plan, PLAN.replace("  certificates: none\n", ""));
+    const { code, output } = await adopt("rome", "--yes", "--certificates", join(directory, "certificates"));
     writeFileSync(plan, PLAN);
-    assert.match(output, /CERTIFICATE_MISSING/);
+    assert.match(output, /JOIN_TOKEN_MISSING/);
     assert.equal(code, 2);
     await control("status");
   });

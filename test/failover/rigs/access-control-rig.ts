@@ -44,7 +44,14 @@ async function makeEverybody(): Promise<void> {
     caDirectory: authorityDirectory,
   };
   const now = new Date(clock.wall());
-  const making = { ...certificateOptions, days: 10, dueWithinDays: 0, missingCaHint: null, now };
+  const making = {
+    ...certificateOptions,
+    days: 10,
+    dueWithinDays: 0,
+    missingCaHint: null,
+    withSharedCertificate: true,
+    now,
+  };
   await ensureCertificates(making);
   await ensureUserCertificate(making, parseUserHolder("ada", ["operate"]));
   await ensureUserCertificate(making, parseUserHolder("grace", ["accept-loss"]));

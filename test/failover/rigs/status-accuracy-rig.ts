@@ -66,7 +66,14 @@ async function issue(into: string, days: number, daysAgo: number) {
     directory: into,
     caDirectory: join(directory, "authority"),
   };
-  const making = { ...certificateOptions, days, dueWithinDays: 1_000, missingCaHint: null, now };
+  const making = {
+    ...certificateOptions,
+    days,
+    dueWithinDays: 1_000,
+    missingCaHint: null,
+    withSharedCertificate: true,
+    now,
+  };
   await ensureCertificates(making);
   return making;
 }

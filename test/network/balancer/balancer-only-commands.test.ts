@@ -47,7 +47,7 @@ test("a command that needs agents is refused", async () => {
 });
 
 test("with certificates, status reports the failed site and the answer of a running DNS server", async () => {
-  const issued = await outlast("certificates", "issue", "--certificates", "pki");
+  const issued = await outlast("certificates", "issue", "--certificates", "pki", "--people");
   assert.equal(issued.code, 0, issued.stderr);
   const line = (...args: string[]): string =>
     command(...args)

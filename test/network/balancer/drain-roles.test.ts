@@ -31,6 +31,7 @@ test("a drain needs the role operate and records the certified name, and only ma
     days: 30,
     dueWithinDays: 0,
     missingCaHint: null,
+    withSharedCertificate: true,
     now,
   };
   await ensureUserCertificate(issuing, parseUserHolder("ada", ["operate"]));

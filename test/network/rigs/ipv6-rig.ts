@@ -110,6 +110,7 @@ await ensureCertificates({
   days: 10,
   dueWithinDays: 0,
   missingCaHint: null,
+  withSharedCertificate: true,
   now: new Date(clock.wall()),
 });
 await runRigDrill(

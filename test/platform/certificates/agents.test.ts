@@ -78,7 +78,14 @@ async function keepRunning(name: string, argv: readonly string[]): Promise<void>
 
 before(async () => {
   const directories = { plan, directory: certificates, caDirectory: join(root, "authority") };
-  const making = { ...directories, days: 20, dueWithinDays: 0, missingCaHint: null, now };
+  const making = {
+    ...directories,
+    days: 20,
+    dueWithinDays: 0,
+    missingCaHint: null,
+    withSharedCertificate: true,
+    now,
+  };
   await ensureCertificates(making);
   await ensureUserCertificate(making, parseUserHolder("linus", ["look"]));
   await revokeCertificates(directories, lost.name, now);
@@ -116,7 +123,7 @@ test("an agent without a valid certificate does not start, and gives the reason"
   assert.equal(await refusal((directory) => rmSync(join(directory, "tls.crt"))), "CERTIFICATE_MISSING");
   assert.equal(await refusal((directory) => bring(directory, frankfurt.directory)), "CERTIFICATE_OF_ANOTHER");
   const other = join(root, "other");
-  const common = { plan, days: 20, dueWithinDays: 0, missingCaHint: null, now };
+  const common = { plan, days: 20, dueWithinDays: 0, missingCaHint: null, withSharedCertificate: true, now };
   await ensureCertificates({ ...common, directory: other, caDirectory: join(other, "authority") });
   const foreign = join(other, "authority/ca.crt");
   assert.equal(

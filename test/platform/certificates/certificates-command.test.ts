@@ -46,6 +46,7 @@ const make = (directory: string, more: Partial<Parameters<typeof ensureCertifica
     days: 365,
     dueWithinDays: 0,
     missingCaHint: null,
+    withSharedCertificate: true,
     now: NOW,
     ...more,
   });

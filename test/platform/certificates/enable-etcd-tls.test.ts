@@ -54,7 +54,7 @@ test("an etcd without TLS is prepared and stopped, and restarts with TLS and its
   const sites = example.sites.map((site, at) => ({ ...site, address: addresses[at] ?? null }));
   const plan = { ...example, sites };
   const now = new Date(clock.wall());
-  const common = { days: 30, dueWithinDays: 0, missingCaHint: null, now };
+  const common = { days: 30, dueWithinDays: 0, missingCaHint: null, withSharedCertificate: true, now };
   await ensureCertificates({ plan, directory: root, caDirectory: join(root, "authority"), ...common });
   for (const [at, member] of cluster.members.entries()) {
     const holder = certificateHolders(plan)[at];

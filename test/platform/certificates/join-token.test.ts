@@ -46,7 +46,10 @@ const identityOf = async (token: string, name: string, daysAhead = 0) =>
 async function handshakes(client: TlsIdentity, server: TlsIdentity): Promise<boolean> {
   const pems = ({ authority, certificate, key }: TlsIdentity) => ({ ca: authority, cert: certificate, key });
   const listener = createServer({ ...pems(server), requestCert: true }, (socket) =>
-    socket.resume().on("error", () => socket.destroy()).end("hello"),
+    socket
+      .resume()
+      .on("error", () => socket.destroy())
+      .end("hello"),
   );
   listener.on("tlsClientError", (_, socket) => socket.destroy());
   await once(listener.listen(0, "127.0.0.1"), "listening");

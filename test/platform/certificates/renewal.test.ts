@@ -43,6 +43,7 @@ const make = (dueWithinDays: number) =>
     days: 90,
     dueWithinDays,
     missingCaHint: null,
+    withSharedCertificate: true,
     now: new Date(clock.wall()),
   });
 

@@ -42,7 +42,14 @@ assert.ok(paris !== undefined);
 const host = paris.addresses[0] ?? "";
 const now = new Date(clock.wall());
 const directories = { plan, directory: certificates, caDirectory: join(certificates, "authority") };
-const options = { ...directories, days: 30, dueWithinDays: 0, missingCaHint: null, now };
+const options = {
+  ...directories,
+  days: 30,
+  dueWithinDays: 0,
+  missingCaHint: null,
+  withSharedCertificate: true,
+  now,
+};
 
 const started: { readonly body: WorkflowRequestBody; readonly user: string | null }[] = [];
 const logLines: string[] = [];

@@ -58,6 +58,7 @@ before(async () => {
     days: 30,
     dueWithinDays: 0,
     missingCaHint: null,
+    withSharedCertificate: true,
     now,
   });
   authority = {

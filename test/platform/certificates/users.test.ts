@@ -50,6 +50,7 @@ const optionsOf = (
     days: 365,
     dueWithinDays: 0,
     missingCaHint: null,
+    withSharedCertificate: true,
     now: NOW,
     ...more,
   };

@@ -6,16 +6,17 @@ import { printLine } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { confirmChange } from "../../confirm.ts";
-import { certificatesOption, planOption } from "../../options/shared.ts";
+import { certificatesOption, joinOption, planOption } from "../../options/shared.ts";
 
 export function build(): Command {
   return new Command("adopt")
     .description("Adopt an existing PostgreSQL server, leaving its data in place")
     .requiredOption("--data <directory>", "the server's data directory")
     .requiredOption("--site <site>", "this machine's site in the plan")
-    .addOption(planOption("plan file with site addresses and 'databases: yours'"))
+    .addOption(planOption("plan file with site addresses"))
     .option("--agent-data <directory>", "the agent's data directory (default: /var/lib/outlast/agent/PLAN)")
     .addOption(certificatesOption())
+    .addOption(joinOption())
     .option("--dry-run", "show what would change, without changing anything")
     .option("--yes", "do not ask for confirmation")
     .action(async (options: AdoptServerOptions & { readonly yes?: boolean }) => {

@@ -50,6 +50,7 @@ interface Options extends CertificatesOption {
 interface IssueOptions extends Options {
   readonly days: number;
   readonly from?: string;
+  readonly people?: boolean;
   readonly user?: string;
   readonly roles?: readonly UserRole[];
 }
@@ -97,7 +98,14 @@ async function issue(options: IssueOptions): Promise<void> {
   const { days, from, user, roles } = options;
   const directories = await loadDirectories(options);
   const { plan, directory } = directories;
-  const issueOptions = { ...directories, days, dueWithinDays: 0, missingCaHint: null, now: now() };
+  const issueOptions = {
+    ...directories,
+    days,
+    dueWithinDays: 0,
+    missingCaHint: null,
+    withSharedCertificate: options.people === true,
+    now: now(),
+  };
   const issueFromOwnCa = () =>
     (user ?? roles) === undefined
       ? ensureCertificates(issueOptions)
@@ -195,6 +203,10 @@ export function build(): Command {
         "--from <directory>",
         "import certificates from your own CA instead: ca.crt, NAME.crt and NAME.key",
       ).conflicts(["user", "roles"]),
+    )
+    .option(
+      "--people",
+      "also issue the anonymous administrator certificate 'people', which can open the store",
     )
     .option("--user <name>", "issue a certificate to this user; requires --roles")
     .option("--roles <roles>", `the user's roles, separated by commas: ${ROLES_HELP}`, parseRoles)

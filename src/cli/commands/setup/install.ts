@@ -1,5 +1,5 @@
 // `outlast install`: installs a site or a client region's gateway on this machine;
-// docs/tutorials/postgresql-on-three-servers.md.
+// docs/how-to/install.md.
 import { Command } from "commander";
 import { definiteError, OutlastError, usageError } from "../../../core/outcome.ts";
 import { hostMemberName } from "../../../core/plan/east-west.ts";
@@ -10,7 +10,7 @@ import { planMember, requireEastWest } from "../../../network/east-west/plan/pla
 import { checkLabPlan, loadAddressedRoutingPlan } from "../../../plan/load.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
 import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
-import { planOption } from "../../options/shared.ts";
+import { joinOption, planOption } from "../../options/shared.ts";
 import { installTimer } from "../../../deploy/systemd/timers.ts";
 import { isRegularFile, isRehearsalFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
 import { isRecipePlan } from "../../../core/plan/recipe-plan.ts";
@@ -113,6 +113,7 @@ export function build(): Command {
     .option("--site <site>", "install this site: its agent, database and DNS server")
     .option("--region <region>", "install the gateway of this client region")
     .option("--host <host>", "install only the tunnel, for this entry of spec.eastWest.hosts")
+    .addOption(joinOption())
     .option("--schedule", "install the timer of spec.proof.schedule; a rehearsal file implies this")
     .option("--data <directory>", "the site's data directory (default: /var/lib/outlast/agent/WORKLOAD)")
     .option(

@@ -1,5 +1,5 @@
 // `outlast uninstall`: removes what `outlast install` created on this machine, and nothing else;
-// docs/tutorials/postgresql-on-three-servers.md.
+// docs/how-to/install.md.
 import { Command, Option } from "commander";
 import { uninstallFromThisMachine, type UninstallOptions } from "../../../deploy/systemd/uninstall.ts";
 import { printLine } from "../../../platform/runtime/print.ts";

@@ -38,6 +38,7 @@ import {
   readRefusal,
   requestPrincipal,
 } from "../../../platform/certificates/client-authorization.ts";
+import { creationValuesOf, type Plan } from "../../../core/plan/plan.ts";
 import { AGENT_ROUTES, peerReturnedSchema } from "../../../core/api/agent-routes.ts";
 import {
   type AgentHistoryEntry,
@@ -55,6 +56,7 @@ import {
 
 export interface AgentHandlers {
   readonly site: string;
+  readonly plan?: Plan;
   status(): AgentStatus;
   report(): SiteHealthReport;
   /**
@@ -233,6 +235,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
     return {
       ...(handlers.workflows?.operations?.addTo(baseStatus) ?? baseStatus),
       ...(drill === null ? {} : { drill }),
+      ...(handlers.plan === undefined ? {} : { creationValues: creationValuesOf(handlers.plan) }),
       ...(identity === null || identity.isFromToken === true
         ? {}
         : { certificate: { endsAt: identity.endsAt } }),

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { blocksOf } from "../../../docs/markdown.ts";
 import { eventually } from "../../../support/until.ts";
-import { type ManualPageSession, startManualPageSession, writeCommand } from "../run-manual-page.ts";
+import {
+  createTokenCommand,
+  type ManualPageSession,
+  startManualPageSession,
+  writeCommand,
+} from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
 const ADDRESSES = { paris: "192.0.2.10", orly: "192.0.2.11", london: "203.0.113.10" };
@@ -27,6 +32,7 @@ spec:
   workload: { engine: postgresql, version: "17", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, tolerance: 5s, ${strategy} }
   objectives: [{ survive: site, rto: 60s, rpo: 0s }]
+  backup: { external: true }
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
 `;
 
@@ -96,8 +102,11 @@ async function followRunbooks({ network }: ServerLab): Promise<void> {
   await using page = await startManualPageSession(network, ADDRESSES);
   await page.each("apt-get install --yes ./outlast_*.deb && systemctl disable --now postgresql");
   await page.each(writeCommand("ledger.yaml", planWith("")));
+  await page.type("paris", createTokenCommand("ledger.yaml"));
   await Promise.all(
-    Object.keys(ADDRESSES).map((site) => page.type(site, `outlast install -f ledger.yaml --site ${site}`)),
+    Object.keys(ADDRESSES).map((site) =>
+      page.type(site, `outlast install -f ledger.yaml --site ${site} --join join-token`),
+    ),
   );
   await page.type("paris", STATUS);
   await enforceRegions(page);

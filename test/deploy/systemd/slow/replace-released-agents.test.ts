@@ -1,6 +1,7 @@
 // Replaces the package of the previous release with this one, one site at a time and under a live client. Whatever the mix
 // of releases, only the primary admits clients. It runs on Debian 12, because that release's fence does not open on 13.
 import assert from "node:assert/strict";
+import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { orThrow } from "../../../../src/core/outcome.ts";
@@ -32,7 +33,9 @@ async function addReleasedPackage(files: string): Promise<void> {
 }
 
 async function replaceAgents({ network, postgresqlVersion }: ServerLab): Promise<void> {
-  const { commands, plan, addresses } = readAdoptionGuide(postgresqlVersion);
+  // The release is installed by its own guide.
+  const guide = await runCommandOk(["git", "show", `${THIRD_RELEASE}:docs/how-to/adopt.md`]);
+  const { commands, plan, addresses } = readAdoptionGuide(postgresqlVersion, guide.stdout);
   await using page = await startManualPageSession(network, addresses);
   await page.each(`apt-get install --yes ./released/outlast_*.deb && ${writeCommand("shop.yaml", plan)}`);
   await startPlainCluster(page, postgresqlVersion, addresses);

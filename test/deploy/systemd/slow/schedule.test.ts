@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import type { ProofRecord, ScheduleEntry } from "../../../../src/core/api/proof-record.ts";
 import { until } from "../../../support/until.ts";
-import { type ManualPageSession, startManualPageSession, writeCommand } from "../run-manual-page.ts";
+import {
+  createTokenCommand,
+  type ManualPageSession,
+  startManualPageSession,
+  writeCommand,
+} from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
 const ADDRESSES = { paris: "192.0.2.10", frankfurt: "198.51.100.10", london: "203.0.113.10" };
@@ -33,6 +38,7 @@ ${Object.entries(ADDRESSES)
   workload: { engine: postgresql, version: "${version}", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, acknowledgements: 1, tolerance: 10s }
   objectives: [{ survive: site, rto: 60s, rpo: 0s }]
+  backup: { external: true }
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
   proof: { records: /mnt/records }
 `;
@@ -132,8 +138,11 @@ async function runFailover({ network, postgresqlVersion }: ServerLab): Promise<v
   await using page = await startManualPageSession(network, ADDRESSES);
   await page.each(`${INSTALL_PACKAGE} && install -d -m 777 /mnt/records`);
   await page.each(writeCommand("shop.yaml", planWith(postgresqlVersion)));
+  await page.type("paris", createTokenCommand("shop.yaml"));
   await Promise.all(
-    Object.keys(ADDRESSES).map((site) => page.type(site, `outlast install -f shop.yaml --site ${site}`)),
+    Object.keys(ADDRESSES).map((site) =>
+      page.type(site, `outlast install -f shop.yaml --site ${site} --join join-token`),
+    ),
   );
   const { status } = JSON.parse(await page.type("paris", "outlast status -f shop.yaml -o json")) as {
     status: { primary: string; proofRecords: { problems: { code: string }[] } };

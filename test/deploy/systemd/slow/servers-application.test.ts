@@ -6,7 +6,7 @@ import { parse, stringify } from "yaml";
 import { btrfsDiskObstacle } from "../../../../src/storage/volumes/asynchronous/disk.ts";
 import { blocksIn } from "../../../docs/markdown.ts";
 import { until } from "../../../support/until.ts";
-import { startManualPageSession, writeCommand } from "../run-manual-page.ts";
+import { createTokenCommand, startManualPageSession, writeCommand } from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
 const skip = (await btrfsDiskObstacle())?.message ?? false;
@@ -27,6 +27,7 @@ function planText(interval: string, ...moreArguments: string[]): string {
   Object.assign(plan.spec, {
     sites: plan.spec.sites.map((site: { name: string }) => ({ ...site, address: ADDRESSES[site.name] })),
     workload,
+    backup: { external: true },
     strategy: { kind: "volume-replication", mode: "asynchronous", size: "512MiB", interval },
     objectives: [{ survive: "site", rto: "30s", rpo: "20s" }],
   });
@@ -51,9 +52,10 @@ async function servers({ network }: ServerLab): Promise<void> {
   // Loop devices are identified by their file's path, so each server needs a distinct directory.
   async function install(plan: string): Promise<void> {
     await page.each(writeCommand("plan.yaml", plan));
+    await page.type("paris", createTokenCommand("plan.yaml"));
     await Promise.all(
       Object.keys(ADDRESSES).map((name) =>
-        page.type(name, `outlast install --site ${name} -f plan.yaml --data /srv/${name}`),
+        page.type(name, `outlast install --site ${name} -f plan.yaml --data /srv/${name} --join join-token`),
       ),
     );
   }

@@ -21,7 +21,10 @@ async function servers({ network }: ServerLab): Promise<void> {
     Promise.all(names.map((name) => page.type(name, command(name))));
   const status = (name: string) => page.type(name, "outlast status -f plan.yaml");
 
-  const plan = readFileSync("examples/east-west.yaml", "utf8");
+  const plan = readFileSync("examples/east-west.yaml", "utf8").replace(
+    "  workload:\n",
+    "  certificates: none\n  workload:\n    databases: ledger\n",
+  );
   await each(() => `cat >plan.yaml <<'END'\n${plan}END`);
   await each(() => `apt-get install --yes ./outlast_*.deb && nft '${FIREWALL}'`);
   assert.match(await page.try("paris", "outlast install --site paris -f plan.yaml"), /TUNNEL_SECRET_INVALID/);

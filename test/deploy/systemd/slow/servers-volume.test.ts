@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
-import { startManualPageSession } from "../run-manual-page.ts";
+import { createTokenCommand, startManualPageSession } from "../run-manual-page.ts";
 
 const skip = (await volumeMountObstacle())?.message ?? false;
 
@@ -18,7 +18,7 @@ const ADDRESSES: Readonly<Record<string, string>> = {
 
 interface Document {
   readonly metadata: { readonly name: string };
-  readonly spec: { readonly sites: readonly { readonly name: string }[] };
+  readonly spec: { readonly workload: object; readonly sites: readonly { readonly name: string }[] };
 }
 
 function planText(): string {
@@ -27,7 +27,7 @@ function planText(): string {
   return stringify({
     ...plan,
     metadata: { name: "shop" },
-    spec: { ...plan.spec, sites },
+    spec: { ...plan.spec, sites, workload: { ...plan.spec.workload, databases: "ledger" } },
   });
 }
 
@@ -62,8 +62,9 @@ async function servers({ network }: ServerLab): Promise<void> {
     () =>
       "nft 'table inet closed { chain incoming { type filter hook input priority 0; iifname eth0 tcp dport 5433 drop; }; }'",
   );
+  await page.type("paris", createTokenCommand("shop.yaml"));
   const [output = ""] = await each(
-    (name) => `outlast install --site ${name} -f shop.yaml --data ${dataOf(name)}`,
+    (name) => `outlast install --site ${name} -f shop.yaml --data ${dataOf(name)} --join join-token`,
   );
   assert.match(output, /7410\/tcp +198\.51\.100\.10 \(frankfurt\)/);
   await status("paris");

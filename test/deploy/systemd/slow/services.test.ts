@@ -22,6 +22,7 @@ ${Object.entries(ADDRESSES)
   workload: { engine: postgresql, version: "${version}", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, acknowledgements: 1, tolerance: 10s }
   objectives: [{ survive: site, rto: 60s, rpo: 0s }]
+  backup: { external: true }
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
 `;
 
@@ -91,7 +92,9 @@ async function runServices({ network, postgresqlVersion }: ServerLab): Promise<v
   // The first site has no quorum, and is installed all the same.
   await page.type("paris", INSTALL_PARIS);
   await Promise.all(
-    ["frankfurt", "london"].map((site) => page.type(site, `outlast install -f shop.yaml --site ${site}`)),
+    ["frankfurt", "london"].map((site) =>
+      page.type(site, `outlast install -f shop.yaml --site ${site} --join join-token`),
+    ),
   );
   const healthyPrimary = async (): Promise<string> => {
     const { status } = JSON.parse(await page.type("london", "outlast status -f shop.yaml -o json")) as {

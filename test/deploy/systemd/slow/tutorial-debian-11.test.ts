@@ -1,17 +1,17 @@
 // Debian 11 is too old for the three-server tutorial. Its reader is told so before anything is changed.
 import assert from "node:assert/strict";
-import { readServersPage, siteAddresses } from "../manual-page.ts";
+import { readServersPages, siteAddresses } from "../manual-page.ts";
 import { startManualPageSession, writeCommand } from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
 async function isRefused({ network, postgresqlVersion }: ServerLab): Promise<void> {
-  const [written] = readServersPage().plans;
+  const [written] = readServersPages().plans;
   await using page = await startManualPageSession(network, { paris: siteAddresses(written)["paris"] ?? "" });
   await page.type("paris", "apt-get install --yes postgresql ./outlast_*.deb");
   const refusals = [
     [written, /^outlast: TOOL_TOO_OLD nftables 0\.9\.8 .*minimum is 1\./],
     [
-      readServersPage(postgresqlVersion).plans[0],
+      readServersPages(postgresqlVersion).plans[0],
       /^outlast: PLAN_INVALID [^]*postgresql .*15 to \d+, got "13"/,
     ],
   ] as const;

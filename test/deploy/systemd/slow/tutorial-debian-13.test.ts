@@ -1,9 +1,9 @@
-// Follows the three-server tutorial on Debian 13, with its default settings.
-import { followServersTutorial } from "../servers-tutorial.ts";
+// Follows the tutorial and the installation guide on Debian 13, with its default settings.
+import { followInstallGuide } from "../install-guide.ts";
 import { testOnServers } from "../test-on-servers.ts";
 
 await testOnServers(
   import.meta.url,
   { release: "13" },
-  { "the commands of the three-server tutorial": followServersTutorial },
+  { "the commands of the tutorial and the installation guide": followInstallGuide },
 );

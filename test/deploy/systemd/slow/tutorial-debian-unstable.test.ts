@@ -1,9 +1,9 @@
-// Follows the three-server tutorial on Debian unstable, with its default settings.
-import { followServersTutorial } from "../servers-tutorial.ts";
+// Follows the tutorial and the installation guide on Debian unstable, with its default settings.
+import { followInstallGuide } from "../install-guide.ts";
 import { testOnServers } from "../test-on-servers.ts";
 
 await testOnServers(
   import.meta.url,
   { release: "unstable" },
-  { "the commands of the three-server tutorial": followServersTutorial },
+  { "the commands of the tutorial and the installation guide": followInstallGuide },
 );

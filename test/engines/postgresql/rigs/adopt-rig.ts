@@ -381,6 +381,7 @@ await runRigDrill(
     serviced: true,
     change: (basePlan) => ({
       ...basePlan,
+      hasExternalBackup: true,
       workload: { ...basePlan.workload, databases: "yours" },
       balancer: { ...basePlan.balancer, port: 5432 },
     }),

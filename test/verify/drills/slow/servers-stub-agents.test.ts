@@ -130,6 +130,7 @@ const tests = () =>
         days: 2,
         dueWithinDays: 0,
         missingCaHint: null,
+        withSharedCertificate: true,
         now: new Date(clock.wall()),
       });
       await writeFile(join(directory, "orders.yaml"), ORDERS_YAML);
