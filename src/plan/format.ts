@@ -108,6 +108,7 @@ function documentOf(plan: Plan) {
         replicas: workload.replicas,
         ...(workload.databases === undefined ? {} : { databases: workload.databases }),
         ...(workload.expendable === undefined ? {} : { expendable: [...workload.expendable] }),
+        ...(workload.ledgerPassword === undefined ? {} : { ledgerPassword: workload.ledgerPassword }),
         ...(workload.heartbeatMs === null ? {} : { heartbeat: formatDurationMs(workload.heartbeatMs) }),
         ...(workload.electionTimeoutMs === null
           ? {}

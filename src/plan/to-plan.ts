@@ -10,6 +10,7 @@ import {
   PORTS,
   type SiteLayout,
   hasUserDatabases,
+  supportsLedgerPassword,
 } from "../core/plan/plan.ts";
 import { engineFacts } from "../engines/table.ts";
 import { backupRpoMs, toBackupSchedule, effectiveTiming, type BackupDocument } from "./schema/backup.ts";
@@ -204,6 +205,9 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
       // Clients connect directly to a program, as they do to user databases.
       ...(workload.databases === "yours" || workload.engine === "program" ? { databases: "yours" } : {}),
       ...(workload.expendable === undefined ? {} : { expendable: workload.expendable }),
+      ...(workload.ledgerPassword !== undefined && supportsLedgerPassword(spec)
+        ? { ledgerPassword: workload.ledgerPassword }
+        : {}),
       heartbeatMs: workload.heartbeat === undefined ? null : ms(workload.heartbeat),
       electionTimeoutMs: workload.electionTimeout === undefined ? null : ms(workload.electionTimeout),
       ...(workload.program === undefined ? {} : { program: toProgram(workload.program) }),

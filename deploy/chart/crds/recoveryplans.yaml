@@ -248,7 +248,7 @@ spec:
                       maximum: 9
                     databases:
                       type: string
-                      description: With `yours`, you manage the databases, roles and settings, and applications connect directly to the engine. With `ledger`, the engine holds the data of Outlast's sample application. `yours` is not available with eventual consistency or for a database engine on a replicated volume.
+                      description: With `yours`, you manage the databases, roles and settings, and applications connect directly to the engine. With `ledger`, the engine holds the data of Outlast's sample application. `yours` is not available with eventual consistency or for etcd.
                       enum:
                         - ledger
                         - yours
@@ -258,6 +258,12 @@ spec:
                       items:
                         type: string
                         pattern: ^(?:role|database|subscription|table) .+$
+                    ledgerPassword:
+                      type: string
+                      description: "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines. Default: `required` for a new installation, otherwise `none`."
+                      enum:
+                        - required
+                        - none
                     heartbeat:
                       type: string
                       description: "The Raft heartbeat interval in whole milliseconds. Only for etcd with the `distributed` strategy. Default: derived from the links."

@@ -230,6 +230,13 @@ export const ENGINES_MEMBERS_ERRORS = {
     remedy:
       "Wait until the consensus store is reachable. If the error persists, check it with `outlast status`.",
   },
+  LEDGER_WITHOUT_PASSWORD: {
+    exitCodes: [],
+    meaning:
+      "The sample ledger's database was created without passwords, which cannot be added later. `outlast status` warns of this.",
+    remedy:
+      "Run `outlast uninstall --with-data` at every site and install it again, or accept this with `spec.workload.ledgerPassword: none`.",
+  },
   PROGRAM_NOT_FOUND: {
     exitCodes: [3],
     meaning: "The command in spec.workload.program.command was not found on this machine.",

@@ -258,6 +258,12 @@ export const VOLUME_ERRORS = {
       "The replica cannot be promoted in this epoch, because it has already seen another primary in the same or a higher epoch, or was found in this epoch to have lost flushed writes.",
     remedy: "Leave it as a secondary, or promote it with an epoch higher than any used before.",
   },
+  DATA_OUTSIDE_VOLUME: {
+    exitCodes: [],
+    meaning:
+      "A database on a replicated volume has a tablespace, or an InnoDB table with DATA DIRECTORY. A failover would lose that data. `outlast status` reports this.",
+    remedy: "Move those tables to the default location, and drop the tablespace.",
+  },
   VOLUME_RESTART_PENDING: {
     exitCodes: [],
     meaning:

@@ -188,6 +188,8 @@ export interface Workload {
   readonly databases?: "yours";
   /** The roles, databases, subscriptions and tables whose writes a failover may lose (expendable.ts). */
   readonly expendable?: readonly string[];
+  /** Whether the ledger's database has passwords. Present only if `supportsLedgerPassword`. If absent, it has none. */
+  readonly ledgerPassword?: "required" | "none";
   /** If null, these timings are derived from the links (docs/explanation/failover.md). */
   readonly heartbeatMs: number | null;
   readonly electionTimeoutMs: number | null;
@@ -372,6 +374,17 @@ export const creationValuesOf = ({ workload, certificates }: Plan): Record<strin
   databases: workload.databases ?? "ledger",
   ...(certificates === undefined ? {} : { certificates }),
 });
+
+export const supportsLedgerPassword = ({
+  workload,
+}: {
+  readonly workload: { readonly engine: EngineKind; readonly databases?: string | undefined };
+}): boolean => workload.databases !== "yours" && ["postgresql", "mariadb"].includes(workload.engine);
+
+/** Whether agents and standbys log in to the database with the sites' password. */
+export const usesEnginePassword = ({ workload }: Pick<Plan, "workload">): boolean =>
+  workload.program === undefined &&
+  (workload.databases === "yours" || workload.ledgerPassword === "required");
 
 /** Returns all sites except witnesses. */
 export const dataSites = ({ sites }: Pick<Plan, "sites">): readonly Site[] =>

@@ -63,6 +63,8 @@ export type MakeEngineClient = (
   member: MemberAddress,
   options?: {
     readonly unfencedReadAddress?: string;
+    /** The sites' password file, if the ledger has a password. */
+    readonly passwordFile?: string | undefined;
     /** Every request goes to the read-only port. Only PostgreSQL's client supports it. */
     readonly usesReadOnlyPort?: boolean;
     readonly replicaQuorum?: Pick<ReplicaQuorum, "level" | "consistency">;

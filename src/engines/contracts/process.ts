@@ -101,6 +101,8 @@ export interface EngineProcess {
    * series cannot use that data.
    */
   readonly dataSeries?: (memberDirectory: string) => Promise<string | null>;
+  /** Lists the places outside the member's directory in which the user has put data, such as tablespaces. */
+  readonly externalLocations?: (memberDirectory: string) => Promise<readonly string[]>;
   /** Whether the data was found to differ from its primary's in a way that the log does not show. The member may be stopped. */
   readonly hasOtherRows?: (memberDirectory: string) => Promise<boolean>;
 }

@@ -86,6 +86,11 @@ export const FAILED_HANDOVER: HandoverResult = { position: null, isClean: false 
 export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
   /** Idempotent. If a precondition does not hold, fails definitely instead of waiting. */
   perform(action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>>;
+  /**
+   * Rewrites Outlast's own files of a stopped member for this site, with no source. A volume needs it, because those of
+   * the last primary name that site's paths and certificate.
+   */
+  readonly prepareStart?: () => Promise<Outcome<unknown>>;
   /** Present if the engine can drain a running primary before a switchover. */
   readonly drain?: EngineDrain;
   /**

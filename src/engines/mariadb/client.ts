@@ -6,7 +6,7 @@
 // waits for a standby. With asynchronous replication, a partitioned primary can still serve stale reads.
 import { hostPort } from "../../core/text/host-port.ts";
 import { done } from "../../core/outcome.ts";
-import type { EngineClient, MemberAddress } from "../contracts/engine.ts";
+import type { MakeEngineClient, EngineClient, MemberAddress } from "../contracts/engine.ts";
 import { entryPageOf, sqlResponse, startClientPools } from "../shared/sql-client.ts";
 import { type MariadbQuery, startMariadbPool } from "./connection/pool.ts";
 import { LEDGER_USER } from "./layout.ts";
@@ -26,15 +26,19 @@ const REPLICA_STATUS = "SHOW SLAVE STATUS";
 
 export function mariadbEngineClient(
   member: MemberAddress,
-  { unfencedReadAddress = member.address }: { readonly unfencedReadAddress?: string } = {},
+  { unfencedReadAddress = member.address, passwordFile }: Parameters<MakeEngineClient>[1] = {},
 ): EngineClient {
   const port = MARIADB_PORTS.readWrite;
   const where = `site ${member.name} (${hostPort(member.address, port)})`;
+  const login =
+    passwordFile === undefined
+      ? {}
+      : { passwordFile, presentsCertificate: unfencedReadAddress === member.address };
   const { connections, reads, poolFor, close } = startClientPools(
     member.address,
     unfencedReadAddress,
     (address, limits) =>
-      startMariadbPool({ endpoint: { address, port }, user: LEDGER_USER, where, ...limits }),
+      startMariadbPool({ endpoint: { address, port }, user: LEDGER_USER, ...login, where, ...limits }),
   );
   const readQuery = (text: string, values: NonNullable<MariadbQuery["values"]>): MariadbQuery => ({
     text,

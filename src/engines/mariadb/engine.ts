@@ -7,6 +7,7 @@ import { mariadbEngineClient } from "./client.ts";
 import { hasMariadbData, readMariadbDataVersion } from "./data/initialise.ts";
 import { mariadbPasswordFile } from "./connection/credentials.ts";
 import { removeMariadbData, setMariadbDataAside } from "./data/discard.ts";
+import { externalTableFiles } from "./data/external-locations.ts";
 import { findUniqueValues } from "./data/unique-values.ts";
 import { mariadbLaunch } from "./launch.ts";
 import { MARIADB_PORTS } from "./ports.ts";
@@ -24,6 +25,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
     launch: mariadbLaunch,
     hasData: hasMariadbData,
     removeData: removeMariadbData,
+    externalLocations: externalTableFiles,
     setAside: setMariadbDataAside,
     dataSeries: readMariadbDataVersion,
     hasOtherRows: hasRecordedDivergence,

@@ -1,7 +1,9 @@
-// Builds the command that starts a MariaDB member. Pure. The member always starts as a read-only standby: only
+// Builds the command that starts a MariaDB member. The member always starts as a read-only standby: only
 // `promote` creates a primary, so a restart never does.
 import { serverIdOf } from "./config/server-id.ts";
 import { asUnprivilegedUser } from "../../platform/linux/unprivileged-user.ts";
+import { ownTlsIdentity } from "../../platform/certificates/tls-identity.ts";
+import { mariadbCertificateFiles } from "./connection/credentials.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { EngineInstallation, LaunchSpec, MemberSpec } from "../contracts/engine.ts";
 import { BINLOG_NAME, mariadbLayout, RELAY_LOG_NAME } from "./layout.ts";
@@ -118,6 +120,13 @@ export function mariadbArguments(
   ];
 }
 
+/** With user databases, the option file names the certificate. */
+function ledgerTlsSettings({ passwordFile, memberDirectory }: MemberSpec): MariadbSettings {
+  if (passwordFile === undefined || ownTlsIdentity() === null) return {};
+  const { caCertificate, certificate, key } = mariadbCertificateFiles(memberDirectory);
+  return { "ssl-ca": caCertificate, "ssl-cert": certificate, "ssl-key": key };
+}
+
 export function mariadbLaunch(installed: EngineInstallation, member: MemberSpec, _plan: Plan): LaunchSpec {
   const { datadir, followScript } = mariadbLayout(member.memberDirectory);
   const argv = mariadbArguments(installed, member, datadir, {
@@ -126,7 +135,7 @@ export function mariadbLaunch(installed: EngineInstallation, member: MemberSpec,
     "report-host": member.name,
     "init-file": followScript,
     // Temporary tables are named only by process ID, which members on one machine may share.
-    ...(member.hasUserDatabases === true ? {} : { tmpdir: datadir }),
+    ...(member.hasUserDatabases === true ? {} : { tmpdir: datadir, ...ledgerTlsSettings(member) }),
   });
   return {
     argv: asUnprivilegedUser(

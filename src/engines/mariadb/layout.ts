@@ -9,7 +9,7 @@
 //   data/outlast.examined   how far a replica has searched its binlog for further such tables (status/redefined-tables.ts)
 //   data.seed/          labs only: restored data, on which the cluster is bootstrapped (backup/rehearsal/lab-primary.ts)
 //   outlast.cnf         user databases only: includes the user's settings (config/user-config.ts)
-//   socket/             user databases only: the socket for local administrators, and certificates
+//   socket/             certificates and, with user databases, the socket for local administrators
 //   follow.sql          sets the source at every start (config/settings.ts); outside data/, so that it is never cloned
 //   rewinding           exists during a rewind, and marks the data as invalid if the rewind is interrupted
 import { join } from "node:path";

@@ -2,7 +2,7 @@
 import type { MariadbCredentials } from "./connection/credentials.ts";
 import type { ClusterIdentity } from "./data/identity.ts";
 import { LEDGER_USER } from "./layout.ts";
-import { accountStatements, mariadbLiteral, managedAccounts } from "./config/settings.ts";
+import { accountStatements, mariadbLiteral, ledgerAccounts, managedAccounts } from "./config/settings.ts";
 import type { MemberSpec } from "../contracts/engine.ts";
 
 /** This collation is case-sensitive, and trailing spaces are significant. */
@@ -217,6 +217,7 @@ export const clusterStatements = (
   ...outlastDatabaseStatements(identity),
   ...(firstMember.hasUserDatabases === true ? [] : ["CREATE DATABASE ledger", ...LEDGER_OBJECTS]),
   ...accountStatements(managedAccounts(firstMember.members, firstMember.listenAddress, credentials)),
+  ...accountStatements(ledgerAccounts(firstMember, credentials)),
   ...(firstMember.hasUserDatabases === true
     ? isSeeded
       ? [DROP_ANONYMOUS_ACCOUNTS]

@@ -35,7 +35,11 @@ ${RESPONSE_COLUMNS}${confirmed(mode)}`;
 
 export function postgresqlEngineClient(
   member: MemberAddress,
-  { unfencedReadAddress = member.address, usesReadOnlyPort = false }: Parameters<MakeEngineClient>[1] = {},
+  {
+    unfencedReadAddress = member.address,
+    usesReadOnlyPort = false,
+    passwordFile,
+  }: Parameters<MakeEngineClient>[1] = {},
 ): EngineClient {
   const port = usesReadOnlyPort ? POSTGRESQL_PORTS.readOnly : POSTGRESQL_PORTS.readWrite;
   const where = `site ${member.name} (${hostPort(member.address, port)})`;
@@ -44,6 +48,8 @@ export function postgresqlEngineClient(
     user: LEDGER_ROLE,
     database: LEDGER_DATABASE,
     where,
+    passwordFile,
+    isLocal: unfencedReadAddress !== member.address,
   };
   const { connections, reads, poolFor, close } = startClientPools(
     member.address,

@@ -13,7 +13,7 @@ import { postgresqlPasswordFile } from "./connection/password.ts";
 import { setPostgresqlDataAside } from "./data/data-location.ts";
 import { POSTGRESQL_PORTS } from "./ports.ts";
 import { type ProvisionOptions, provisionPostgresql } from "./provision/provision.ts";
-import { removePostgresqlData } from "./data/tablespaces.ts";
+import { removePostgresqlData, userTablespaceLocations } from "./data/tablespaces.ts";
 import { attachReplicatedPostgresql } from "./replication/actions.ts";
 import { saveSiteLocalFiles, restoreSiteLocalFiles } from "./config/site-local-files.ts";
 
@@ -25,6 +25,7 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
     launch: postgresqlLaunch,
     hasData: hasPostgresqlData,
     removeData: removePostgresqlData,
+    externalLocations: userTablespaceLocations,
     setAside: setPostgresqlDataAside,
     siteConfigFiles: { save: saveSiteLocalFiles, restore: restoreSiteLocalFiles },
     dataSeries: async (directory) =>

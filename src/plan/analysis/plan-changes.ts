@@ -17,7 +17,7 @@ export interface PlanChange {
 
 /** Keys that cannot affect a drill's result. A hook can neither delay nor veto a failover. */
 const WITHOUT_EFFECT =
-  /^spec\.(?:mtbf|drills|hooks|workload\.(?:dataSize|changeRate)|backup\.(?:external|verifyData|location|bandwidth|passwordFile|credentialsFile))$/;
+  /^spec\.(?:mtbf|drills|hooks|workload\.(?:dataSize|changeRate|ledgerPassword)|backup\.(?:external|verifyData|location|bandwidth|passwordFile|credentialsFile))$/;
 const REPLACED_IN_LAB =
   /^spec\.(?:sites\[\d+\]\.address|regions\[\d+\]\.(?:gateway|prefixes)|(?:sites|regions)\[\d+\]\.endpoint|eastWest\.(?:network|secretFile|hosts))$/;
 /** Values that may hold credentials, which evidence does not keep and findings do not show. */

@@ -16,7 +16,11 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "the number of data sites",
   ),
   "spec.workload.databases": keyDescription(
-    "With `yours`, you manage the databases, roles and settings, and applications connect directly to the engine. With `ledger`, the engine holds the data of Outlast's sample application. `yours` is not available with eventual consistency or for a database engine on a replicated volume.",
+    "With `yours`, you manage the databases, roles and settings, and applications connect directly to the engine. With `ledger`, the engine holds the data of Outlast's sample application. `yours` is not available with eventual consistency or for etcd.",
+  ),
+  "spec.workload.ledgerPassword": keyDescription(
+    "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines.",
+    "`required` for a new installation, otherwise `none`",
   ),
   "spec.workload.expendable": keyDescription(
     "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown.",

@@ -178,7 +178,7 @@ test("each strategy that misses the objectives says why", async () => {
   );
 });
 
-test("backup and restore uses a cold site and a witness, and a ledger-only strategy is labelled", async () => {
+test("backup and restore uses a cold site and a witness, and every usable strategy holds user databases", async () => {
   const report = await init({
     sites: "a,b,c,d",
     rto: "4h",
@@ -192,7 +192,7 @@ test("backup and restore uses a cold site and a witness, and a ledger-only strat
   );
   assert.deepEqual(
     report.variants.map(({ userDatabases }) => userDatabases),
-    [true, false, false, true, true, null, null],
+    [true, true, true, true, true, null, null],
   );
 });
 

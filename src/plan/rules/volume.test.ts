@@ -67,15 +67,18 @@ test("the predicted data loss grows with the snapshot interval and the round tri
   assert.equal(bound(volume), 0);
 });
 
-test("a synchronous volume needs two data sites and the sample ledger", () => {
+test("a synchronous volume needs two data sites, and accepts user databases except on etcd", () => {
   assert.match(
     found([", witness: true", ""], ["replicas: 2", "replicas: 3"], ["candidates: [paris, frankfurt]", ""]),
     /sites: a synchronous volume needs exactly two data sites, but the plan has 3: make the others witnesses/,
   );
-  assert.match(
-    found(["engine: postgresql", "engine: postgresql\n    databases: yours"]),
-    /databases: volume-replication supports only the sample ledger/,
-  );
+  const withUserData = (engine: string) =>
+    found(
+      ["engine: postgresql", `engine: ${engine}\n    databases: yours`],
+      ["http: { path: /health/ready }, ", ""],
+    );
+  for (const engine of ["postgresql", "mariadb"]) assert.equal(withUserData(engine), found());
+  assert.match(withUserData("etcd"), /etcd supports only the sample ledger/);
   assert.match(found(["size: 512MiB", "size: 0GiB"]), /strategy\.size: expected a size such as "20GiB"/);
   assert.match(found(["[paris, frankfurt] #", "[paris, london] #"]), /london is a witness/);
 });

@@ -91,6 +91,7 @@ const workload = z.strictObject({
       ),
     )
     .optional(),
+  ledgerPassword: oneOf(["required", "none"]).optional(),
   heartbeat: positiveDuration("100ms").optional(),
   electionTimeout: positiveDuration("1s").optional(),
   program: programSchema.optional(),

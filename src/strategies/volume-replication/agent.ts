@@ -1,5 +1,6 @@
 // Adapts the failover agent to an engine on a replicated volume.
-import { impairmentProblem } from "../../core/failover/site-problem.ts";
+import { join } from "node:path";
+import { blockingProblem, impairmentProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
 import type { OutlastError } from "../../core/outcome.ts";
 import type { Plan, VolumeReplication } from "../../core/plan/plan.ts";
 import { programUserProblems } from "../../engines/program/program-user.ts";
@@ -11,6 +12,19 @@ import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
 import { handoverRefusal } from "../../failover/state-machine/workflows/switchover-target.ts";
 import { openClaimsPolicy } from "./claims/policy.ts";
 import { trackPromotionFailures } from "./promotion-failures.ts";
+
+/** Only the primary has the volume mounted, so only it can find any. */
+async function externalDataProblems({ engine, dataDirectory }: SiteAgentOptions): Promise<SiteProblem[]> {
+  const locations = (await engine.externalLocations?.(join(dataDirectory, "member"))) ?? [];
+  if (locations.length === 0) return [];
+  return [
+    blockingProblem(
+      "DATA_OUTSIDE_VOLUME",
+      `the database keeps data outside its data directory, where a failover would lose it: ${locations.join(", ")}`,
+      "move those tables to the default location, and drop the tablespace",
+    ),
+  ];
+}
 
 export async function startVolumeAgent(
   plan: Plan<VolumeReplication>,
@@ -40,7 +54,7 @@ export async function startVolumeAgent(
         const obstacle = (await storageObstacle())?.failure;
         const ofWorkload =
           claimsCheck === undefined
-            ? programUserProblems(plan)
+            ? [...programUserProblems(plan), ...(await externalDataProblems(options))]
             : await claimsCheck.run(checkSignal, siteProblems);
         return obstacle === undefined
           ? ofWorkload

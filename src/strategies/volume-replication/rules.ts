@@ -1,5 +1,5 @@
 // Validates plans with volume replication.
-import { dataSites, hasUserDatabases, type Plan, type VolumeReplication } from "../../core/plan/plan.ts";
+import { dataSites, type Plan, type VolumeReplication } from "../../core/plan/plan.ts";
 import { type PlanRemark, type RuleViolation, ruleError, ruleWarning } from "../../core/plan/violation.ts";
 import { formatDataSize, formatDurationMs as show, formatSize } from "../../core/text/units.ts";
 import type { RuleInputs } from "../contract.ts";
@@ -35,13 +35,6 @@ function volumeRules(plan: Plan<VolumeReplication>, { rawSpec }: RuleInputs): Ru
       ruleError(
         ["spec", "sites"],
         `a synchronous volume needs exactly two data sites, but the plan has ${dataSiteCount}: ${dataSiteCount > 2 ? "make the others witnesses (witness: true)" : "add one"}`,
-      ),
-    );
-  if (hasUserDatabases(plan) && plan.workload.program === undefined)
-    violations.push(
-      ruleError(
-        ["spec", "workload", "databases"],
-        "volume-replication supports only the sample ledger so far, not user databases: remove this key, or use transaction-replication",
       ),
     );
   return violations;

@@ -1,5 +1,5 @@
 // Volume replication: the engine runs at one site, on a disk that is replicated with every flush or as snapshots.
-import { VOLUME_PORT, type Plan, type VolumeReplication } from "../../core/plan/plan.ts";
+import { VOLUME_PORT, type Plan, type VolumeReplication, usesEnginePassword } from "../../core/plan/plan.ts";
 import { engineFacts } from "../../engines/table.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import type { StrategyAvailability } from "../availability.ts";
@@ -64,7 +64,13 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
         claims === undefined
           ? engine
           : (await loadClaims()).claimsEngine(engine, claims, volume.everyMs !== undefined, systemClock);
-      return volumeEngine(hosted, { ...options, clock: systemClock, mode, volume });
+      return volumeEngine(hosted, {
+        ...options,
+        clock: systemClock,
+        mode,
+        volume,
+        usesPassword: usesEnginePassword(plan),
+      });
     },
     startAgent: async (options, signal) =>
       (await import("./agent.ts")).startVolumeAgent(plan, options, storageObstacle, signal),

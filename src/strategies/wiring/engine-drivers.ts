@@ -20,6 +20,9 @@ export type MemberClientFactory = (
   isLocal?: boolean,
 ) => EngineClient;
 
+/** Returns the file with the ledger's password for a site's member, if that needs one. */
+export type PasswordFileOf = (site: string) => string | undefined;
+
 export async function createEngine(kind: EngineKind, options: EngineDriverOptions): Promise<Engine> {
   const makeEngine = await engineFacts(kind).engine();
   return makeEngine({ releaseMirror: etcdReleases(), ...options });
@@ -40,9 +43,11 @@ export async function createPlanEngine(plan: Plan, options: EngineDriverOptions)
 export async function loadMemberClient(
   kind: EngineKind,
   plan?: Pick<Plan, "strategy" | "sites">,
+  passwordFileOf?: PasswordFileOf,
 ): Promise<MemberClientFactory> {
   return withLocalReads(
     await engineFacts(kind).client(),
+    passwordFileOf,
     plan === undefined ? {} : { replicaQuorum: replicaQuorumOf(plan) },
   );
 }
@@ -50,11 +55,13 @@ export async function loadMemberClient(
 const withLocalReads =
   <Client extends ReadWriteClient>(
     makeClient: (...options: Parameters<MakeEngineClient>) => Client,
+    passwordFileOf: PasswordFileOf | undefined,
     options: Parameters<MakeEngineClient>[1] = {},
   ) =>
   (member: Pick<MemberSpec, "name" | "address">, isLocal = false): Client =>
     makeClient(member, {
       ...options,
+      passwordFile: passwordFileOf?.(member.name),
       ...(isLocal ? { unfencedReadAddress: fencedEngineAddress(member.address) } : {}),
     });
 
@@ -62,15 +69,18 @@ const withLocalReads =
  * Returns the engine's documented behaviour under partitions, with a client for each consistency level. Empty if none
  * is recorded.
  */
-export async function loadConsistencyLevels(plan: Plan): Promise<
+export async function loadConsistencyLevels(
+  plan: Plan,
+  passwordFileOf?: PasswordFileOf,
+): Promise<
   readonly (LevelClaims & {
     readonly client: (...clientArguments: Parameters<MemberClientFactory>) => ReadWriteClient;
   })[]
 > {
   const levels = (await engineFacts(plan.workload.engine).consistencyLevels?.())?.(plan) ?? [];
-  const client = await loadMemberClient(plan.workload.engine, plan);
+  const client = await loadMemberClient(plan.workload.engine, plan, passwordFileOf);
   return levels.map((level) => ({
     ...level,
-    client: level.client === undefined ? client : withLocalReads(level.client),
+    client: level.client === undefined ? client : withLocalReads(level.client, passwordFileOf),
   }));
 }

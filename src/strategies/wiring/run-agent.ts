@@ -7,7 +7,7 @@ import type { FailoverAgent } from "../../failover/agent/failover-agent.ts";
 import { newProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
 import type { OutlastError } from "../../core/outcome.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
-import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
+import { hasUserDatabases, type Plan, usesEnginePassword } from "../../core/plan/plan.ts";
 import { versionForData } from "../../engines/shared/data-version.ts";
 import { whenAborted } from "../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
@@ -24,6 +24,8 @@ import {
 } from "../../platform/certificates/load-identity.ts";
 import { ownTlsIdentity } from "../../platform/certificates/tls-identity.ts";
 import type { WitnessAgent } from "../../failover/agent/witness-agent.ts";
+import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
+import { ledgerPasswordProblems, withSiteLedgerPassword } from "./ledger-password.ts";
 import { checkExistingData } from "./check-existing-data.ts";
 import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-agent.ts";
 import { createPlanEngine } from "./engine-drivers.ts";
@@ -77,7 +79,7 @@ async function runUntilStopped(
   signal: AbortSignal,
   manager: ServiceManager,
 ): Promise<"over" | "again"> {
-  const { plan } = watchedPlan;
+  const plan = await withSiteLedgerPassword(watchedPlan.plan, resolve(options.data));
   await using agent = await startSite(options, plan, log, signal);
   const failoverAgent = "failed" in agent ? (agent as FailoverAgent) : null;
   // Health endpoints and hooks outlast the signal, so that they see a switchover on stop.
@@ -98,6 +100,7 @@ async function runUntilStopped(
     if (plan.proof !== undefined) integrations.use(recordFailovers(options, plan, failoverAgent));
   }
   const problemBoard = failoverAgent?.problems ?? newProblemBoard(log);
+  problemBoard.report("ledger", ledgerPasswordProblems(watchedPlan.plan, plan, ownTlsIdentity() !== null));
   await using _hostNames = await watchedPlan.watch((hostProblems) =>
     problemBoard.report("host names", hostProblems),
   );
@@ -173,6 +176,8 @@ async function startSite(
   const installation = options.engine ?? (await provision());
   const frontendArgs = ["ledger", "-f", options.file, "--site", options.site];
   if (ownTlsIdentity() !== null) frontendArgs.push("--certificates", options.certificates);
+  if (usesEnginePassword(plan))
+    frontendArgs.push("--password-file", enginePasswordFile(join(dataDirectory, "member")));
   if (options.unsafeStaleReads === true) frontendArgs.push("--unsafe-stale-reads");
   const agentOptions = {
     site,

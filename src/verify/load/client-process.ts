@@ -22,6 +22,7 @@ import { watchReplicationBacklog } from "./replication-backlog.ts";
 import { runTag } from "./schedule.ts";
 import { openAccounts, watchAccounts } from "./watch-accounts.ts";
 import { writeBenchmark } from "./write-benchmark.ts";
+import { labPasswordFiles } from "../lab/ledger-password.ts";
 import { strategyOf } from "../../strategies/table.ts";
 
 export interface ClientProcessOptions extends CertificatesOption {
@@ -69,7 +70,7 @@ export async function generateLoad(plan: Plan, options: ClientProcessOptions, st
   assertProfilesSupported(plan, options.profiles);
   const destination = destinationOf(options);
   const { program } = plan.workload;
-  const engineClient = await loadMemberClient(plan.workload.engine, plan);
+  const engineClient = await loadMemberClient(plan.workload.engine, plan, labPasswordFiles(plan));
   await using stack = new AsyncDisposableStack();
   const profiles = new Map<string, ClientProfile>();
   const resolver = options.resolver ?? null;
@@ -98,7 +99,7 @@ export async function generateLoad(plan: Plan, options: ClientProcessOptions, st
 }
 
 export async function runWriteBenchmark(plan: Plan, options: BenchmarkProcessOptions, stop: AbortSignal) {
-  const engineClient = await loadMemberClient(plan.workload.engine, plan);
+  const engineClient = await loadMemberClient(plan.workload.engine, plan, labPasswordFiles(plan));
   await using client = CLIENT_PROFILES.kernel({ plan, resolver: null, engineClient, clock });
   const settings = {
     clients: options.clients,
@@ -171,13 +172,21 @@ export async function probeMembers(
   const destination = destinationOf(options);
   const usesReadOnlyPorts = plan.strategy.readOnlyWithoutQuorumMs !== undefined;
   const makeClient = await engineFacts(plan.workload.engine).client();
-  const levels = (await loadConsistencyLevels(plan)).map(
+  const levels = (await loadConsistencyLevels(plan, labPasswordFiles(plan))).map(
     ({ name, client }): PartitionClientOptions["levels"][number] => ({
       name,
       client(member) {
         const own = ledgerMemberClient(client(member, member.name === site));
         return usesReadOnlyPorts
-          ? withReplicaReads(own, ledgerMemberClient(makeClient(member, { usesReadOnlyPort: true })))
+          ? withReplicaReads(
+              own,
+              ledgerMemberClient(
+                makeClient(member, {
+                  usesReadOnlyPort: true,
+                  passwordFile: labPasswordFiles(plan)(member.name),
+                }),
+              ),
+            )
           : own;
       },
     }),

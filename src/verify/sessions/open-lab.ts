@@ -11,6 +11,7 @@ import { type DiskKind, LAB_DIRECTORY } from "../lab/disks/disks.ts";
 import type { LinkDriverKind } from "../lab/link.ts";
 import { LAB_CERTIFICATES_SUBDIRECTORY, labConfig, type LabOptions } from "../lab/lab-config.ts";
 import { formatLabPlan, withLabCertificates } from "../lab/lab-plan.ts";
+import { withLabLedgerPassword } from "../lab/ledger-password.ts";
 import { type Lab, startLab } from "../lab/start-lab.ts";
 import type { LabTopology } from "../lab/topology.ts";
 import { removeCgroupsCommand } from "../../platform/linux/cgroups.ts";
@@ -165,7 +166,7 @@ export async function openLab(
       "the lab runs its own BIND instead of the plan's DNS providers, whose propagation delay is not measured",
     );
   const labPlan = withLabCertificates(options.clusters === undefined ? plan : await withLabRepository(plan));
-  const baseConfig = labConfig(labPlan, {
+  const baseConfig = labConfig(withLabLedgerPassword(labPlan, options.clusters !== undefined), {
     name: options.name,
     seed: options.seed,
     formatPlan: (sitePlan) => formatLabPlan(options.transformPlan?.(sitePlan) ?? sitePlan),

@@ -9,6 +9,7 @@ import { after, describe, test } from "node:test";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { shellQuote } from "../../../src/core/text/shell-quote.ts";
+import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { bootstrapPostgresql } from "../../../src/engines/postgresql/data/initialise.ts";
 import { provisionPostgresql } from "../../../src/engines/postgresql/provision/provision.ts";
 import { findExecutable, outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
@@ -62,7 +63,7 @@ async function bootstrapped(top: string) {
     clusterState: "new" as const,
     hasUserDatabases: true,
   };
-  orThrow(await bootstrapPostgresql(installed, member, AbortSignal.timeout(120_000)));
+  orThrow(await bootstrapPostgresql(installed, member, systemClock, AbortSignal.timeout(120_000)));
   const promoted = { epoch: 1, process: "", flushed: 0 };
   const memory = { sealedEpoch: 1, following: null, promoted, store: null, noncesUpTo: 0 };
   writeFileSync(join(agent, "recovery.json"), JSON.stringify(memory));

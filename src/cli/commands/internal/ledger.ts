@@ -21,6 +21,7 @@ interface Options extends CertificatesOption {
   readonly file: string;
   readonly site: string;
   readonly deadline: number;
+  readonly passwordFile?: string;
   readonly unsafeStaleReads?: boolean;
 }
 
@@ -29,6 +30,7 @@ export function build(): Command {
     .requiredOption("-f, --file <plan>", "plan file with site addresses")
     .requiredOption("--site <site>", "the site that this front-end serves")
     .option("--deadline <seconds>", "database timeout per request", parsePositiveNumber, 5)
+    .option("--password-file <file>", "the agent's file with the database password")
     .option("--unsafe-stale-reads", "positive control for drills: read without a quorum")
     .addOption(certificatesOption())
     .action(async (options: Options) => {
@@ -42,7 +44,7 @@ export function build(): Command {
         plan,
         site: options.site,
         version: outlastVersion(),
-        client: await loadMemberClient(plan.workload.engine, plan),
+        client: await loadMemberClient(plan.workload.engine, plan, () => options.passwordFile),
         deadlineMs: options.deadline * 1000,
         readMode: options.unsafeStaleReads === true ? "replica" : "linearizable",
         clock: systemClock,

@@ -53,6 +53,10 @@ export async function writeReplicationSource(
   if (credentials.kind !== "done") return credentials;
   await makeDirectory(member.memberDirectory);
   if (member.hasUserDatabases === true) await writeUserConfig(member);
+  else if (member.passwordFile !== undefined) {
+    await makeDirectory(engineOwnedDirectory(member.memberDirectory), 0o700);
+    await writeMariadbCertificate(member.memberDirectory);
+  }
   const { replicationPort: port } = member;
   const followOptions = {
     acknowledges,
@@ -62,7 +66,7 @@ export async function writeReplicationSource(
   await writeIfChanged(
     followScript,
     followInitFile(member.name, source, followOptions),
-    ...(member.hasUserDatabases === true ? [OWNER_READ_ONLY] : []),
+    ...(member.hasUserDatabases === true || member.passwordFile !== undefined ? [OWNER_READ_ONLY] : []),
   );
   return done(undefined);
 }

@@ -1,7 +1,7 @@
 // Generates a member's replication source for its next start, and its accounts. Pure.
 import type { MemberSpec, MemberAddress } from "../../contracts/engine.ts";
 import type { MariadbCredentials } from "../connection/credentials.ts";
-import { AGENT_ACCOUNT, catchUpAccount, replicaAccount } from "../layout.ts";
+import { AGENT_ACCOUNT, catchUpAccount, LEDGER_USER, replicaAccount } from "../layout.ts";
 import { MARIADB_PORTS } from "../ports.ts";
 
 export const mariadbLiteral = (text: string): string =>
@@ -104,7 +104,7 @@ export interface MariadbAccount {
   readonly host: string;
   /** The credentials that the account must present. */
   readonly credentials: { readonly password: string; readonly requiresCertificate: boolean } | null;
-  readonly role: "agent" | "counts" | "joins";
+  readonly role: "agent" | "counts" | "joins" | "ledger";
 }
 
 /** Lists the accounts that a member needs. Local connections cannot be intercepted, so they need only the password. */
@@ -139,6 +139,22 @@ export function managedAccounts(
   ];
 }
 
+/** The ledger's account has the sites' password too. Its privileges are part of the ledger's schema. */
+export const ledgerAccounts = (
+  { hasUserDatabases }: Pick<MemberSpec, "hasUserDatabases">,
+  credentials: MariadbCredentials | null,
+): readonly MariadbAccount[] =>
+  hasUserDatabases === true || credentials === null
+    ? []
+    : [
+        {
+          user: LEDGER_USER,
+          host: "%",
+          credentials: { password: credentials.password, requiresCertificate: false },
+          role: "ledger",
+        },
+      ];
+
 const nameOf = ({ user, host }: Pick<MariadbAccount, "user" | "host">): string =>
   `${mariadbLiteral(user)}@${mariadbLiteral(host)}`;
 
@@ -147,13 +163,19 @@ const credentialsClause = ({ credentials: credentialsFor }: MariadbAccount): str
     ? ""
     : ` IDENTIFIED BY ${mariadbLiteral(credentialsFor.password)} REQUIRE ${credentialsFor.requiresCertificate ? "X509" : "NONE"}`;
 
+const replicate = (name: string): string => `GRANT REPLICATION SLAVE ON *.* TO ${name}`;
+const PRIVILEGES: Readonly<Record<MariadbAccount["role"], readonly ((name: string) => string)[]>> = {
+  agent: [(name) => `GRANT ALL PRIVILEGES ON *.* TO ${name} WITH GRANT OPTION`],
+  counts: [replicate],
+  joins: [replicate],
+  ledger: [],
+};
+
 /** Idempotent statements that create the accounts. */
 export const accountStatements = (accounts: readonly MariadbAccount[]): readonly string[] =>
   accounts.flatMap((account) => [
     `CREATE USER IF NOT EXISTS ${nameOf(account)}${credentialsClause(account)}${account.role === "joins" ? " ACCOUNT LOCK" : ""}`,
-    account.role === "agent"
-      ? `GRANT ALL PRIVILEGES ON *.* TO ${nameOf(account)} WITH GRANT OPTION`
-      : `GRANT REPLICATION SLAVE ON *.* TO ${nameOf(account)}`,
+    ...PRIVILEGES[account.role].map((grant) => grant(nameOf(account))),
   ]);
 
 /** Updates the credentials without changing whether the account is locked. */

@@ -1,4 +1,4 @@
-// Provides the credentials of agents and standbys for a member with user databases. All sites read one shared password
+// Provides the credentials of agents and standbys for a member that has a password. All sites read one shared password
 // from the consensus store. Sites that have certificates also use mutual TLS.
 import { join } from "node:path";
 import { readText } from "../../../platform/runtime/files/files.ts";

@@ -201,7 +201,7 @@ export function attachReplicatedMariadb(
    * binlog.
    */
   async function renewCertificate(signal: AbortSignal): Promise<void> {
-    if (member.hasUserDatabases !== true || clock.nowMs() - certificateCheckedAtMs < CERTIFICATE_EVERY_MS)
+    if (member.passwordFile === undefined || clock.nowMs() - certificateCheckedAtMs < CERTIFICATE_EVERY_MS)
       return;
     certificateCheckedAtMs = clock.nowMs();
     if (await writeMariadbCertificate(member.memberDirectory))
@@ -238,6 +238,7 @@ export function attachReplicatedMariadb(
         : observation;
     },
     perform,
+    prepareStart: () => writeReplicationSource(member, null),
     ...(member.hasUserDatabases === true
       ? { drain: mariadbDrain(member, attached, connections, clock) }
       : {}),

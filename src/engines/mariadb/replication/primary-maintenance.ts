@@ -38,7 +38,11 @@ import {
   recordEpochStatement,
 } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
-import { enableEventScheduler, type UserDatabaseMaintenance } from "./user-database-maintenance.ts";
+import {
+  enableEventScheduler,
+  repairAccounts,
+  type UserDatabaseMaintenance,
+} from "./user-database-maintenance.ts";
 import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";
 import type { LivenessCheck } from "./liveness.ts";
 import { gtidSequenceOf } from "./gtid.ts";
@@ -298,11 +302,14 @@ const LEDGER_OBJECTS_SQL = `SELECT EXISTS (SELECT 1 FROM information_schema.SCHE
   AND NOT EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = 'ledger') AS empty,
   EXISTS (SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = 'ledger' AND USER <> ${mariadbLiteral(LEDGER_USER)}) AS visited`;
 
-/** Recreates the ledger's tables if its database stays empty. */
+/** Restores the accounts' passwords, and recreates the ledger's tables if its database stays empty. */
 async function reinstallLedger(
-  { connections, signal }: ActionContext,
+  context: ActionContext,
   staysEmpty: (isEmpty: boolean) => boolean,
 ): Promise<Outcome<string | null>> {
+  const { member, connections, signal } = context;
+  const accounts = member.passwordFile === undefined ? done(null) : await repairAccounts(context);
+  if (accounts.kind !== "done" || accounts.value !== null) return accounts;
   const objects = await connections.query({ text: LEDGER_OBJECTS_SQL, readOnly: true }, signal);
   if (objects.kind !== "done") return objects;
   const [row] = objects.value;

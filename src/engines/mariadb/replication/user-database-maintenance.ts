@@ -20,6 +20,7 @@ import {
   type MariadbAccount,
   accountStatements,
   mariadbLiteral,
+  ledgerAccounts,
   managedAccounts,
   updateCredentialsStatement,
 } from "../config/settings.ts";
@@ -133,14 +134,17 @@ async function storeSettings(context: ActionContext, storedTexts: StoredTexts): 
   return text === null ? done(null) : await storeText(context, storedTexts, SETTINGS, text);
 }
 
-async function repairAccounts({
+export async function repairAccounts({
   member,
   connections,
   signal,
 }: ActionContext): Promise<Outcome<string | null>> {
   const credentials = await requireCredentials(member);
   if (credentials.kind !== "done") return credentials;
-  const accounts = managedAccounts(member.members, member.listenAddress, credentials.value);
+  const accounts = [
+    ...managedAccounts(member.members, member.listenAddress, credentials.value),
+    ...ledgerAccounts(member, credentials.value),
+  ];
   const text = `SELECT User AS user, Host AS host, COALESCE(JSON_VALUE(Priv, '$.ssl_type'), 0) = 2 AS certificate,
   COALESCE(JSON_VALUE(Priv, '$.authentication_string'), '') = PASSWORD(${mariadbLiteral(credentials.value?.password ?? "")}) AS known
 FROM mysql.global_priv`;

@@ -9,8 +9,7 @@ import { postgresqlLayout } from "../layout.ts";
 import { DRAINING_SETTING } from "../schema.ts";
 import {
   managedAccessText,
-  agentAccess,
-  passwordAgentAccess,
+  agentAccessOf,
   isDraining,
   replicationSettingLines,
   type ReplicationSettings,
@@ -68,20 +67,26 @@ export const writeManagedSettings = (
     const draining = drained === "drained as it is" && isDraining(currentSettings ?? "");
     if (member.hasUserDatabases === true)
       return await writeUserDatabaseConfig(member, { ...settings, draining });
+    const tlsLines = await ledgerTlsLines(member);
     const text = managedSettingsText(
       member.name,
       { ...settings, draining },
       member,
       currentSettings ?? undefined,
+      tlsLines,
     );
     return await writeIfChanged([
-      [
-        layout.hbaFile,
-        managedAccessText(member.members, member.listenAddress, draining, access ?? undefined),
-      ],
+      [layout.hbaFile, managedAccessText(member, draining, access ?? undefined)],
       [layout.configFile, text],
     ]);
   });
+
+/** Peers authenticate each other with the password, so a ledger without one has no TLS. */
+async function ledgerTlsLines({ passwordFile, memberDirectory }: MemberFiles): Promise<readonly string[]> {
+  if (passwordFile === undefined || !isPeerTrafficEncrypted()) return [];
+  await makeDirectory(engineOwnedDirectory(memberDirectory), 0o700);
+  return [...(await installSiteCertificate(memberDirectory)), ENCRYPTION_ON];
+}
 
 async function writeUserDatabaseConfig(member: MemberFiles, settings: ReplicationSettings): Promise<boolean> {
   const layout = postgresqlLayout(member.memberDirectory);
@@ -105,20 +110,14 @@ async function writeUserDatabaseConfig(member: MemberFiles, settings: Replicatio
 
 async function accessWithUserRules(member: MemberFiles, draining: boolean): Promise<string> {
   const userPaths = await readUserConfigPaths(member.memberDirectory);
-  const { members, listenAddress, passwordFile } = member;
-  const managedLines =
-    passwordFile === undefined || listenAddress === undefined
-      ? agentAccess(members, listenAddress)
-      : passwordAgentAccess(members, listenAddress, isPeerTrafficEncrypted() ? "hostssl" : "host");
-  return userDatabaseAccessText(userPaths, managedLines, await readText(userPaths.access), draining);
+  return userDatabaseAccessText(userPaths, agentAccessOf(member), await readText(userPaths.access), draining);
 }
 
 const currentAccessRules = async (member: MemberFiles, draining: boolean): Promise<string> =>
   member.hasUserDatabases === true
     ? await accessWithUserRules(member, draining)
     : managedAccessText(
-        member.members,
-        member.listenAddress,
+        member,
         draining,
         (await readText(postgresqlLayout(member.memberDirectory).hbaFile)) ?? "",
       );

@@ -39,7 +39,7 @@ test("settings are quoted, and application_name identifies the member to its sou
 
 test("during a drain applications are rejected, and members are not", () => {
   const members = [{ name: "a", address: "10.0.0.1" }];
-  const lines = managedAccessText(members, undefined, true).split("\n");
+  const lines = managedAccessText({ members }, true).split("\n");
   assert.ok(lines.includes("host ledger ledger 0.0.0.0/0 reject"));
   assert.ok(lines.includes("host all outlast 10.0.0.1/32 trust"));
   const settings = { primaryAddress: null, acknowledgement: { count: 1, members: ["a"] } };
@@ -56,9 +56,9 @@ test("during a drain applications are rejected, and members are not", () => {
 test("user lines in either file keep their order, after Outlast's rules and before its settings", () => {
   const members = [{ name: "a", address: "10.0.0.1" }];
   const rules = "# the shop\nhost shop shop 10.9.0.0/16 scram-sha-256\n\nhostssl all ada 0.0.0.0/0 cert";
-  const access = managedAccessText(members, undefined, true, `${rules}\n${managedAccessText(members)}`);
-  assert.equal(access, `${managedAccessText(members, undefined, true)}${rules}\n`);
-  assert.equal(managedAccessText(members, undefined, true, access), access);
+  const access = managedAccessText({ members }, true, `${rules}\n${managedAccessText({ members })}`);
+  assert.equal(access, `${managedAccessText({ members }, true)}${rules}\n`);
+  assert.equal(managedAccessText({ members }, true, access), access);
   const nobody = { primaryAddress: null, acknowledgement: { count: 0, members: [] } };
   const own = "work_mem = 64MB\ninclude_dir 'conf.d'\nsynchronous_standby_names = '*'";
   const settings = managedSettingsText("a", nobody, undefined, `${managedSettingsText("a", nobody)}${own}\n`);
@@ -89,10 +89,12 @@ test("asynchronous replication is the empty string, and foreign formats are not 
 });
 
 test("only the members' addresses may connect as the superuser or for replication", () => {
-  const text = managedAccessText([
-    { name: "a", address: "10.0.0.1" },
-    { name: "b", address: "10.0.0.2" },
-  ]);
+  const text = managedAccessText({
+    members: [
+      { name: "a", address: "10.0.0.1" },
+      { name: "b", address: "10.0.0.2" },
+    ],
+  });
   assert.deepEqual(
     text.split("\n").filter((line) => line.includes("outlast ") && line.startsWith("host")),
     [
@@ -101,5 +103,15 @@ test("only the members' addresses may connect as the superuser or for replicatio
       "host all outlast 10.0.0.2/32 trust",
       "host replication outlast 10.0.0.2/32 trust",
     ],
+  );
+});
+
+test("a ledger with a password trusts only the address that the fence reserves for the agent", () => {
+  const members = [{ name: "paris", address: "10.0.0.1" }];
+  const member = { members, listenAddress: "169.254.77.1", passwordFile: "/engine.password" };
+  const text = managedAccessText(member, false, managedAccessText({ members }));
+  assert.deepEqual(
+    text.split("\n").filter((line) => line.endsWith("trust")),
+    ["host all outlast 169.254.77.1/32 trust", "host replication outlast 169.254.77.1/32 trust"],
   );
 });

@@ -99,6 +99,7 @@ const MANAGED_SETTING = new RegExp(
   `^\\s*(?:primary_conninfo|synchronous_standby_names|${DRAINING_SETTING})\\b`,
   "i",
 );
+const TLS_SETTING = /^ssl(?:_cert_file|_key_file)? = /;
 /** Also matches the headers that earlier releases wrote. */
 const HEADER_PATTERN = /^# Written by outlast/;
 
@@ -133,16 +134,19 @@ export const replicationSettingLines = (
   `synchronous_standby_names = ${postgresqlLiteral(formatStandbyNames(acknowledgement))}`,
 ];
 
-/** `currentText` is the current content of the file. */
+/** `currentText` is the current content of the file. `tlsLines` enable TLS, and replace earlier ones. */
 export const managedSettingsText = (
   name: string,
   settings: ReplicationSettings,
   peerAccess: PeerAccess = {},
   currentText = "",
+  tlsLines: readonly string[] = [],
 ): string => {
+  const ownsTls = peerAccess.passwordFile !== undefined;
   const text = [
-    ...foreignLines(currentText, MANAGED_SETTING),
+    ...foreignLines(currentText, MANAGED_SETTING).filter((line) => !ownsTls || !TLS_SETTING.test(line)),
     SETTINGS_HEADER,
+    ...tlsLines,
     ...replicationSettingLines(name, settings, peerAccess),
     "",
   ].join("\n");
@@ -151,33 +155,37 @@ export const managedSettingsText = (
 
 const ACCESS_HEADER = "# Written by outlast. These rules come first so that they take precedence:";
 const MANAGED_ACCESS = new RegExp(
-  `^(?:local|host)\\s+(?:(?:all|replication)\\s+${AGENT_ROLE}|${LEDGER_DATABASE}\\s+${LEDGER_ROLE})\\s`,
+  `^(?:local|host|hostssl)\\s+(?:(?:all|replication)\\s+${AGENT_ROLE}|${LEDGER_DATABASE}\\s+${LEDGER_ROLE})\\s`,
 );
 
+/** The parts of a member that determine who may log in. */
+type MemberAccess = Pick<MemberSpec, "members" | "listenAddress" | "passwordFile">;
+
+/** Returns the rules for the agent's role, one per line. */
+export const agentAccessOf = ({ members, listenAddress, passwordFile }: MemberAccess): readonly string[] =>
+  passwordFile === undefined || listenAddress === undefined
+    ? agentAccess(members, listenAddress)
+    : passwordAgentAccess(members, listenAddress, isPeerTrafficEncrypted() ? "hostssl" : "host");
+
 /**
- * Generates pg_hba.conf. The superuser and replication are admitted only from the members' addresses, and the
- * application from anywhere that can reach the port. There are no passwords yet (docs/how-to/security.md). "local" is
- * for the isolated start during a rewind; otherwise there is no socket. During a drain, application connections are
- * rejected, which is a definite failure. `currentText` is the current content of the file.
+ * Generates the ledger's pg_hba.conf. The superuser and replication are admitted only from the members' addresses, and
+ * the application from anywhere that can reach the port. During a drain, application connections are rejected, which is
+ * a definite failure. `currentText` is the current content of the file.
  */
-export function managedAccessText(
-  members: MemberSpec["members"],
-  listenAddress?: string,
-  draining: boolean = false,
-  currentText = "",
-): string {
-  const anywhere = members.some(({ address }) => familyOf(address) === 6) ? "::/0" : "0.0.0.0/0";
+export function managedAccessText(member: MemberAccess, draining: boolean = false, currentText = ""): string {
+  const anywhere = member.members.some(({ address }) => familyOf(address) === 6) ? "::/0" : "0.0.0.0/0";
+  const method = member.passwordFile === undefined ? "trust" : "scram-sha-256";
   return [
     ACCESS_HEADER,
-    ...agentAccess(members, listenAddress),
-    `host ${LEDGER_DATABASE} ${LEDGER_ROLE} ${anywhere} ${draining ? "reject" : "trust"}`,
+    ...agentAccessOf(member),
+    `host ${LEDGER_DATABASE} ${LEDGER_ROLE} ${anywhere} ${draining ? "reject" : method}`,
     ...foreignLines(currentText, MANAGED_ACCESS),
     "",
   ].join("\n");
 }
 
 /**
- * The agent's rules with user databases. Only root and the engine's user can reach `listenAddress`
+ * The agent's rules with a password. Only root and the engine's user can reach `listenAddress`
  * (docs/how-to/security.md). From other sites the role needs its password, and over a Unix socket it is rejected.
  */
 export const passwordAgentAccess = (
@@ -194,7 +202,7 @@ export const passwordAgentAccess = (
     `local ${database} ${AGENT_ROLE} reject`,
   ]);
 
-/** Returns the rules for the agent's role, one per line. */
+/** The agent's rules without a password. */
 export function agentAccess(members: MemberSpec["members"], listenAddress?: string): readonly string[] {
   // Connections to any loopback address originate from 127.0.0.1.
   const listenAddresses = listenAddress === undefined ? [] : [{ address: listenAddress }];

@@ -7,7 +7,7 @@ import { newToken } from "../../../platform/runtime/random.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
-import { AGENT_ROLE } from "../layout.ts";
+import { AGENT_ROLE, LEDGER_ROLE } from "../layout.ts";
 import { readAgentPassword } from "./password.ts";
 import type { RunningPostgresql } from "../replication/running-member.ts";
 
@@ -39,21 +39,60 @@ const ROLE = `SELECT rolpassword AS verifier, ARRAY[
   CASE WHEN rolvaliduntil < 'infinity' THEN 'VALID UNTIL ''infinity''' END] AS repairs
 FROM pg_authid WHERE rolname = '${AGENT_ROLE}'`;
 
+const passwordClause = async (password: string): Promise<string> =>
+  `PASSWORD '${await scramVerifier(password, Buffer.from(newToken()).subarray(0, 16), ITERATIONS)}'`;
+
+/** Returns undefined if the member uses no password. */
+export async function requirePassword(member: MemberSpec): Promise<Outcome<string | undefined>> {
+  const password =
+    member.passwordFile === undefined ? undefined : await readAgentPassword(member.passwordFile);
+  if (password !== null) return done(password);
+  return definiteFailure(
+    "PASSWORD_NOT_KNOWN",
+    "the replication password has not been read from the consensus store yet",
+    describeMemberData(member),
+    "wait until the consensus store is reachable",
+  );
+}
+
+/** For a new ledger, so that its standbys and front-ends can log in at once. */
+export const ledgerPasswordStatements = (password: string): Promise<string[]> =>
+  Promise.all(
+    [AGENT_ROLE, LEDGER_ROLE].map(async (role) => `ALTER ROLE ${role} ${await passwordClause(password)}`),
+  );
+
+/** The ledger's role has the sites' password too, and follows its rotation. */
+async function repairLedgerRole(
+  running: RunningPostgresql,
+  password: string,
+  signal: AbortSignal,
+): Promise<Outcome<unknown>> {
+  const reply = await running.sql(
+    `SELECT rolpassword FROM pg_authid WHERE rolname = '${LEDGER_ROLE}'`,
+    signal,
+  );
+  if (reply.kind !== "done") return reply;
+  const [role] = reply.value;
+  if (role === undefined || (await verifies(String(role["rolpassword"]), password))) return reply;
+  return await running.sql(
+    `SET LOCAL synchronous_commit = local; ALTER ROLE ${LEDGER_ROLE} ${await passwordClause(password)}`,
+    signal,
+  );
+}
+
 /** Returns what was repaired, or null if nothing was wrong or the role got its first password. Waits for no standby. */
 export async function repairAgentRole(
   running: RunningPostgresql,
   member: MemberSpec,
   signal: AbortSignal,
 ): Promise<Outcome<string | null>> {
-  const password =
-    member.passwordFile === undefined ? undefined : await readAgentPassword(member.passwordFile);
-  if (password === null)
-    return definiteFailure(
-      "PASSWORD_NOT_KNOWN",
-      "the replication password has not been read from the consensus store yet",
-      describeMemberData(member),
-      "wait until the consensus store is reachable",
-    );
+  const required = await requirePassword(member);
+  if (required.kind !== "done") return required;
+  const password = required.value;
+  if (password !== undefined && member.hasUserDatabases !== true) {
+    const repaired = await repairLedgerRole(running, password, signal);
+    if (repaired.kind !== "done") return repaired;
+  }
   const reply = await running.sql(ROLE, signal);
   if (reply.kind !== "done") return reply;
   const { verifier = null, repairs = [] } = (reply.value[0] ?? {}) as {
@@ -63,8 +102,7 @@ export async function repairAgentRole(
   const clauses = repairs.filter((clause) => clause !== null);
   const restored = [...clauses];
   if (password !== undefined && !(await verifies(verifier ?? "", password))) {
-    const salt = Buffer.from(newToken()).subarray(0, 16);
-    clauses.push(`PASSWORD '${await scramVerifier(password, salt, ITERATIONS)}'`);
+    clauses.push(await passwordClause(password));
     if (verifier !== null) restored.push("the password from the consensus store");
   }
   if (clauses.length === 0) return done(null);

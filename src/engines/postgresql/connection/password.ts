@@ -1,4 +1,4 @@
-// Handles the password of the agents' role with user databases, which all sites read from the consensus store. It is
+// Handles the password of the agents' role and the ledger's, which all sites read from the consensus store. It is
 // stored as a PostgreSQL password file, so that the engine and its tools can read it and it appears in no command line
 // or setting.
 import { readText } from "../../../platform/runtime/files/files.ts";

@@ -24,6 +24,8 @@ export interface PostgresqlPoolOptions extends PoolLimits {
   readonly where: string;
   /** See password.ts. If absent, no password is used. */
   readonly passwordFile?: string | undefined;
+  /** The server is on this machine, so the connection needs no TLS. */
+  readonly isLocal?: boolean;
   /** Further session settings, as "name=value". */
   readonly settings?: readonly string[];
 }
@@ -109,7 +111,8 @@ export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): Postgre
     newestFirstIfOverloaded: poolOptions.newestFirstIfOverloaded,
     growsSlowlyFrom: poolOptions.growsSlowlyFrom,
     dial: async (socket, drop) => {
-      const encrypted = poolOptions.passwordFile !== undefined && isPeerTrafficEncrypted();
+      const encrypted =
+        poolOptions.passwordFile !== undefined && poolOptions.isLocal !== true && isPeerTrafficEncrypted();
       const password =
         poolOptions.passwordFile === undefined ? null : await readAgentPassword(poolOptions.passwordFile);
       const client = new pg.Client({

@@ -19,6 +19,9 @@ import type {
   ActionProof,
   ReplicationAction,
 } from "../../contracts/engine.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import { pollUntilObserved } from "../../shared/running-member.ts";
+import { ledgerPasswordStatements, requirePassword } from "../connection/agent-role.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { listKeptDirectories, requireCloneSpace } from "../../shared/clone-space.ts";
 import { bytesToLsn, postmasterPid, readControlData } from "./control-data.ts";
@@ -136,14 +139,34 @@ async function swap(memberDirectory: string, staging: string): Promise<void> {
 }
 
 type BootstrapStatements = readonly (readonly [database: string, statements: readonly string[]])[];
-const LEDGER_BOOTSTRAP: BootstrapStatements = [...BOOTSTRAP_STATEMENTS, [LEDGER_DATABASE, LEDGER_DDL]];
 const USER_DATABASE_BOOTSTRAP: BootstrapStatements = [
   [MAINTENANCE_DATABASE, [CREATE_AGENT_ROLE, CREATE_OUTLAST_DATABASE]],
 ];
 
+async function bootstrapStatements(
+  member: MemberSpec,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Outcome<BootstrapStatements>> {
+  if (member.hasUserDatabases === true) return done(USER_DATABASE_BOOTSTRAP);
+  const what = "the replication password";
+  const password = await pollUntilObserved(
+    what,
+    () => requirePassword(member),
+    () => true,
+    member.name,
+    clock,
+    signal,
+  );
+  if (password.kind !== "done") return password;
+  const passwords = password.value === undefined ? [] : await ledgerPasswordStatements(password.value);
+  return done([...BOOTSTRAP_STATEMENTS, [LEDGER_DATABASE, [...LEDGER_DDL, ...passwords]]]);
+}
+
 export async function bootstrapPostgresql(
   installed: EngineInstallation,
   member: MemberSpec,
+  clock: Clock,
   signal: AbortSignal,
 ): Promise<Outcome<ActionProof>> {
   const where = describeMemberData(member);
@@ -174,8 +197,9 @@ export async function bootstrapPostgresql(
   ];
   const initialised = await runPostgresTool(initdb, member, signal);
   if (initialised.kind !== "done") return initialised;
-  const bootstrap = member.hasUserDatabases === true ? USER_DATABASE_BOOTSTRAP : LEDGER_BOOTSTRAP;
-  for (const [database, statements] of bootstrap) {
+  const bootstrap = await bootstrapStatements(member, clock, signal);
+  if (bootstrap.kind !== "done") return bootstrap;
+  for (const [database, statements] of bootstrap.value) {
     const single = [postgresqlBinary(installed, "postgres"), "--single", "-j", "-D", staging];
     const argv = [...single, "-c", "exit_on_error=on", "-c", "jit=off", database];
     const filled = await runPostgresTool(argv, member, signal, { input: singleUserInput(statements) });

@@ -60,7 +60,7 @@ export function pairLaunch(installed: EngineInstallation, member: MemberSpec, pl
     "sh",
     member.memberDirectory,
     hbaFile,
-    managedAccessText(member.members, member.listenAddress),
+    managedAccessText(member),
     postgresqlBinary(installed, "initdb"),
     member.unsafeNoFsync === true ? "--no-sync" : "",
     ...server,

@@ -69,7 +69,7 @@ export function attachReplicatedPostgresql(
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
       case "found":
-        return await bootstrapPostgresql(installed, member, signal);
+        return await bootstrapPostgresql(installed, member, clock, signal);
       case "restore":
         return await restorePostgresqlMember(installed, member, action.restoreInto, signal);
       case "reseed": {
@@ -156,6 +156,10 @@ export function attachReplicatedPostgresql(
       return { ...seen, value: { ...seen.value, ...primaryFields, ...writeFailure, ...findings, problems } };
     },
     perform,
+    async prepareStart() {
+      const acknowledgement = { count: 0, members: [] };
+      return done(await writeManagedSettings(member, { primaryAddress: null, acknowledgement }));
+    },
     removeLeftovers: (servedEpoch, signal) => dropLeftoverSlots(running, member, servedEpoch, signal),
     drain: postgresqlDrain(running, member, unprotectedWrites, clock),
     ...(standbyLimits === null

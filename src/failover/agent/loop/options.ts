@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import {
   hasUserDatabases,
+  usesEnginePassword,
   hasSingleVoter,
   type Plan,
   siteOf,
@@ -187,9 +188,8 @@ export function dataMemberSpec(
     listenAddress: fencedEngineAddress(plan.self.address),
     replicationPort: requireReplication(options.engine).ports.replication,
     lockFd,
-    ...(hasUserDatabases(options.plan)
-      ? { hasUserDatabases: true, passwordFile: enginePasswordFile(dataDirectory) }
-      : {}),
+    ...(hasUserDatabases(options.plan) ? { hasUserDatabases: true } : {}),
+    ...(usesEnginePassword(options.plan) ? { passwordFile: enginePasswordFile(dataDirectory) } : {}),
     ...(plan.whenReplicaLost === "continue" ? { continuesWithoutStandby: true } : {}),
     ...(plan.acknowledgements === 0 ? { isAsynchronous: true } : {}),
     ...(plan.expendable.length === 0 ? {} : { expendable: plan.expendable }),

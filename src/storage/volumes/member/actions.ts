@@ -1,4 +1,5 @@
 // Performs the agent's replication actions on a member whose data lies on a replicated volume.
+import { writeFile } from "node:fs/promises";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Outcome, OutlastError } from "../../../core/outcome.ts";
 import type {
@@ -32,6 +33,8 @@ export interface VolumeEngineOptions {
   readonly clock: Clock;
   readonly volume: VolumeSpec;
   readonly mode: VolumeMode;
+  /** Whether the engine, too, uses the sites' password and certificates. */
+  readonly usesPassword?: boolean;
 }
 
 const POLL_MS = 50;
@@ -51,7 +54,7 @@ export function attachVolumeMember(
   engine: ReplicatedMember,
   bootstrapEngine: ReplicatedMember["perform"],
   plannedTask: VolumeHostTask,
-  { clock, cacheDirectory, progress, mode, volume }: VolumeEngineOptions,
+  { clock, cacheDirectory, progress, mode, volume, usesPassword = false }: VolumeEngineOptions,
 ): ReplicatedMember {
   const directory = member.memberDirectory;
   const layout = volumeMemberLayout(directory);
@@ -123,8 +126,14 @@ export function attachVolumeMember(
     pendingAcknowledgement = acknowledgement;
     const { engine: command, engineAddress } = plannedTask;
     const application = { engine: command, ...(engineAddress && { engineAddress }) };
+    if (usesPassword) await removeTree(layout.preparedMarker);
     const outcome = await callVolumeHost(directory, "begin", { epoch, isLossAccepted, application }, signal);
     if (outcome.kind !== "done") return outcome;
+    if (usesPassword) {
+      const prepared = (await engine.prepareStart?.()) ?? done(undefined);
+      if (prepared.kind !== "done") return prepared;
+      await writeFile(layout.preparedMarker, "");
+    }
     let waitReason = "it has not responded yet";
     for (;;) {
       const observation = await engine.observe(signal);

@@ -18,7 +18,7 @@ import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { outlastCommand } from "../../../platform/runtime/process.ts";
 import { movePreservedUndoLogs } from "../synchronous/undo-log.ts";
 import type { VolumeHostTask } from "./host-task.ts";
-import { memberOnVolume, volumeMemberLayout } from "./layout.ts";
+import { engineDirectoryOnVolume, memberOnVolume, volumeMemberLayout } from "./layout.ts";
 import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from "./peers.ts";
 import { remoteVolumeObserver } from "./observe.ts";
 import { attachVolumeMember, type VolumeEngineOptions } from "./actions.ts";
@@ -26,15 +26,23 @@ import { attachVolumeMember, type VolumeEngineOptions } from "./actions.ts";
 /** The volume host kills its engine after 2 s, and then unmounts the volume. */
 const HOST_STOP_MS = 5_000;
 
+const AWAIT_FILE_SCRIPT = 'until [ -e "$1" ]; do sleep 0.02; done; shift; exec "$@"';
+
 /** `engine` must be a driver that supports replication. */
 export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engine {
   const { replication } = engine;
-  const { mode, volume } = options;
+  const { mode, volume, usesPassword = false } = options;
   if (replication === undefined) throw new RangeError(`${engine.kind} has no primary`);
   const { checks } = replication;
   const hostTask = (installed: EngineInstallation, member: MemberSpec, plan: Plan): VolumeHostTask => {
-    const { stopGraceMs: _volumes, ...task } = engine.launch(installed, memberOnVolume(member), plan);
-    return hostTaskOf(member, plan, volume, task);
+    const { stopGraceMs: _volumes, ...task } = engine.launch(
+      installed,
+      memberOnVolume(member, usesPassword),
+      plan,
+    );
+    const { preparedMarker } = volumeMemberLayout(member.memberDirectory);
+    const prefix = usesPassword ? ["sh", "-c", AWAIT_FILE_SCRIPT, "sh", preparedMarker] : [];
+    return hostTaskOf(member, plan, volume, { ...task, argv: [...prefix, ...task.argv] });
   };
   return {
     kind: engine.kind,
@@ -61,19 +69,25 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
       await mode.detach(volumeMemberLayout(directory));
       await rename(directory, asideDirectory);
     },
+    externalLocations: async (directory) =>
+      (await engine.externalLocations?.(engineDirectoryOnVolume(directory))) ?? [],
     attach: (member) => remoteVolumeObserver(member, options.clock),
     replication: {
       ports: replication.ports,
       replicationPortOverride: VOLUME_PORT,
       primaryConnectsToStandbys: true,
       stopGraceMs: HOST_STOP_MS,
-      formatPasswordFile: (password) => password,
+      // The file's whole text is the volume's secret.
+      formatPasswordFile: (usesPassword && replication.formatPasswordFile) || ((password) => password),
       ...(checks === undefined
         ? {}
-        : { checks: (spec) => primaryChecks(checks({ ...spec, member: memberOnVolume(spec.member) })) }),
+        : {
+            checks: (spec) =>
+              primaryChecks(checks({ ...spec, member: memberOnVolume(spec.member, usesPassword) })),
+          }),
       maxHealthyLag: mode.healthyLagMax,
       attach(spec) {
-        const member = memberOnVolume(spec.member);
+        const member = memberOnVolume(spec.member, usesPassword);
         const bootstrapEngine: ReplicatedMember["perform"] = async (action, signal) => {
           // The whole volume is synced once, when the bootstrap is complete.
           await using bootstrapMember = replication.attach({

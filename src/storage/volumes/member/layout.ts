@@ -3,6 +3,7 @@
 //   volume/        this site's replica
 //   disk/          the mount point of its file system, while this site is the primary
 //   disk/engine/   the engine's own member directory
+//   prepared       lets an engine with a password start, once the agent has adapted its files to this site
 import { dirname, join } from "node:path";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
 
@@ -13,6 +14,7 @@ export interface VolumeMemberLayout {
   readonly mountPoint: string;
   /** Outside the member's directory, so that it outlasts a reseed. */
   readonly divergentDirectory: string;
+  readonly preparedMarker: string;
 }
 
 export const volumeMemberLayout = (directory: string): VolumeMemberLayout => ({
@@ -20,16 +22,26 @@ export const volumeMemberLayout = (directory: string): VolumeMemberLayout => ({
   bootstrapDirectory: join(directory, "volume.new"),
   mountPoint: join(directory, "disk"),
   divergentDirectory: join(dirname(directory), "divergent"),
+  preparedMarker: join(directory, "prepared"),
 });
 
-/** The member as the engine's own driver sees it: a primary without standbys, on an ordinary disk. */
-export function memberOnVolume<Spec extends MemberSpec>({
-  passwordFile: _volumes,
-  ...member
-}: Spec): Omit<Spec, "passwordFile"> & { readonly justMounted: true } {
+export const engineDirectoryOnVolume = (directory: string): string =>
+  join(volumeMemberLayout(directory).mountPoint, "engine");
+
+/**
+ * The member as the engine's own driver sees it: a primary without standbys, on an ordinary disk. Unless
+ * `usesPassword`, the password file is only the volume's secret.
+ */
+export function memberOnVolume({ passwordFile, ...member }: MemberSpec, usesPassword = false): MemberSpec {
   return {
     ...member,
+    // A replication slot for another site would never advance.
+    ...(usesPassword &&
+      passwordFile !== undefined && {
+        passwordFile,
+        members: member.members.filter(({ name }) => name === member.name),
+      }),
     justMounted: true,
-    memberDirectory: join(volumeMemberLayout(member.memberDirectory).mountPoint, "engine"),
+    memberDirectory: engineDirectoryOnVolume(member.memberDirectory),
   };
 }

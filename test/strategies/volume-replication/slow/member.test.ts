@@ -13,11 +13,13 @@ import type {
   ReplicationAction,
   ReplicationView,
 } from "../../../../src/engines/contracts/engine.ts";
-import type { Plan } from "../../../../src/core/plan/plan.ts";
+import { engineFacts } from "../../../../src/engines/table.ts";
+import { hasUserDatabases, type Plan } from "../../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { type ManagedProcess, runCommandOk, startProcess } from "../../../../src/platform/runtime/process.ts";
 import { detachVolume, volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
+import { until } from "../../../support/until.ts";
 
 const PARIS = { name: "paris", address: "127.77.0.1" };
 const ROME = { name: "rome", address: "127.77.0.2" };
@@ -40,7 +42,8 @@ function site(
     memberDirectory: join(root, own.name, "member"),
     members: [PARIS, ROME],
     clusterState: "existing" as const,
-    listenAddress: own.address,
+    // All loopback connections come from 127.0.0.1, which user databases would not admit as their own address.
+    ...(hasUserDatabases(plan) ? { hasUserDatabases: true } : { listenAddress: own.address }),
     passwordFile: join(root, "secret"),
   };
   const attached = engine.replication?.attach({ installed, member, plan });
@@ -125,3 +128,49 @@ test("a killed site's engine resumes at the other site, and its divergent writes
     readdirSync(paris.side).includes("only-here-before-epoch-2"),
   );
 });
+
+for (const kind of ["postgresql", "mariadb"] as const)
+  test(`user databases of ${kind} resume at a site whose directory has another path`, { skip }, async () => {
+    const root = mkdtempSync("/var/tmp/outlast-volume-member-");
+    await using undo = new AsyncDisposableStack();
+    undo.defer(() => rmSync(root, { recursive: true, force: true }));
+    const example = await loadPlan("examples/volume.yaml");
+    const plan: Plan = { ...example, workload: { ...example.workload, engine: kind, databases: "yours" } };
+    const engine = await createPlanEngine(plan, {
+      cacheDirectory: defaultCacheDirectory(),
+      progress: () => undefined,
+    });
+    writeFileSync(join(root, "secret"), engine.replication?.formatPasswordFile?.("0123456789abcdef") ?? "");
+    const around = { engine, installed: orThrow(await engine.provision(null, soon())), plan, root };
+    const [paris, rome] = [site(undo, around, PARIS), site(undo, around, ROME)];
+
+    orThrow(await rome.perform({ kind: "reseed", source: PARIS }));
+    await rome.start();
+    orThrow(await paris.perform({ kind: "found" }));
+    const first = await paris.start();
+    await paris.until("it answers", () => true);
+    orThrow(
+      await paris.perform({ kind: "promote", epoch: 1, acknowledgement: { count: 1, members: ["rome"] } }),
+    );
+    orThrow(await paris.perform({ kind: "record-epoch", epoch: 1 }));
+    await paris.until("rome has everything", ({ standbys }) => standbys[0]?.state === "streaming");
+    orThrow(await paris.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+    const facts = engineFacts(kind);
+    const installer = "ledgerInstaller" in facts ? await facts.ledgerInstaller?.() : undefined;
+    await installer?.install?.(join(paris.side, "../disk/engine"), "127.0.0.0/8", soon());
+    await using before = engine.client(PARIS);
+    await until("the access rules are in effect", WITHIN_MS, async () => {
+      await paris.until("it answers", () => true);
+      return (await before.write("paid", "yes", soon())).kind === "done";
+    });
+
+    first.process.kill("SIGKILL");
+    orThrow(await rome.perform({ kind: "follow", source: null }));
+    orThrow(await rome.perform({ kind: "promote", epoch: 2, acknowledgement: { count: 0, members: [] } }));
+    orThrow(await rome.perform({ kind: "record-epoch", epoch: 2 }));
+    await using after = engine.client(ROME);
+    assert.equal(orThrow(await after.read("paid", "linearizable", soon())).value, "yes");
+    assert.deepEqual(await engine.externalLocations?.(join(rome.side, "..")), []);
+    await paris.start(); // Its host ends the engine that it left behind.
+    await paris.until("it answers", () => true);
+  });

@@ -7,6 +7,7 @@ import { diskFull } from "../faults/degrade.ts";
 import type { LabFault } from "../faults/fault.ts";
 import { backupFacts } from "../../../../engines/table.ts";
 import { isSameMajorVersion } from "../../../../storage/proof/assess.ts";
+import { strategyOf } from "../../../../strategies/table.ts";
 
 const OPTION = "--from-backup";
 
@@ -30,6 +31,11 @@ export function requireDrillFromBackup(plan: Plan, fault: LabFault): void {
     throw notBuiltError(
       "a lab with a tunnel needs root's privileges, which a lab with user data must not have",
       "drill a copy of the plan without spec.eastWest and the endpoints",
+    );
+  if (strategyOf(plan).hostRequirements.mountsBlockDevices)
+    throw notBuiltError(
+      "a replicated volume cannot be initialised from a backup",
+      `drill the plan without ${OPTION}, and test the backup with 'outlast rehearse'`,
     );
   if (drillNeedsBackups(plan, fault))
     throw notBuiltError(
