@@ -57,6 +57,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "certificates list": ["outlast certificates list -f plan.yaml"],
   "certificates show": ["outlast certificates show paris -f plan.yaml"],
   "certificates adopt": ["outlast certificates adopt -f plan.yaml"],
+  secure: ["outlast secure -f plan.yaml"],
   eastwest: ["outlast eastwest status -f plan.yaml"],
   "eastwest init": ["outlast eastwest init --secret-file east-west.secret"],
   "eastwest run": ["outlast eastwest run -f plan.yaml --member host/admin"],

@@ -94,6 +94,11 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     group: "Set up",
     load: () => import("./commands/setup/certificates.ts"),
   },
+  secure: {
+    summary: "Move a running workload from clear text to TLS",
+    group: "Set up",
+    load: () => import("./commands/setup/secure.ts"),
+  },
   eastwest: {
     summary: "Run and check the encrypted tunnel between sites",
     group: "Set up",

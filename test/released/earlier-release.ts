@@ -11,6 +11,8 @@ import { outlastCommand, runCommand, runCommandOk } from "../../src/platform/run
 export const FIRST_RELEASE = "5e3f597";
 export const SECOND_RELEASE = "d88d707";
 export const THIRD_RELEASE = "fd6f9ec4";
+/** 0.1.0, whose workloads run in clear text by default. */
+export const LAST_CLEAR_TEXT_RELEASE = "14cf1dd3";
 /** The releases whose commands and routes are run beside the current ones. */
 export const RELEASES = [FIRST_RELEASE, SECOND_RELEASE] as const;
 export type Release = (typeof RELEASES)[number];

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { operationResponseSchema, settingsResponseSchema } from "./operations.ts";
 import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
 import { probeTargetsSchema } from "./client-path.ts";
+import { securingProgressSchema, TLS_STAGE_PATH, tlsStageSchema } from "./tls-stage.ts";
 import { agentDrillResponseSchema } from "./drill.ts";
 import {
   lossReviewResponseSchema,
@@ -134,6 +135,25 @@ export const AGENT_ROUTES = {
       401: refusalSchema,
       403: refusalSchema,
       409: refusalSchema,
+    },
+  },
+  tlsStage: {
+    method: "GET",
+    path: TLS_STAGE_PATH,
+    summary: "Get this site's stage on the way from clear text to TLS",
+    responses: { 200: tlsStageSchema },
+  },
+  advanceTlsStage: {
+    method: "POST",
+    path: TLS_STAGE_PATH,
+    summary:
+      "Move this site to the next TLS stage, or check its progress. For 'outlast secure', which needs the join token",
+    responses: {
+      200: securingProgressSchema,
+      400: refusalSchema,
+      401: refusalSchema,
+      409: refusalSchema,
+      503: refusalSchema,
     },
   },
   readyz: {

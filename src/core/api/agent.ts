@@ -1,5 +1,6 @@
 // The schemas of an agent's status and readiness report. agent-routes.ts lists the routes that serve them.
 import * as z from "zod";
+import { TLS_STAGES } from "./tls-stage.ts";
 import type { ErrorCode } from "../errors/catalogue.ts";
 import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";
@@ -307,6 +308,8 @@ export const agentStatusSchema = z.object({
   problems: z.array(siteProblem).readonly().optional(),
   /** This site's certificate, if it must be renewed by hand. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
+  /** How far this site is on the way from clear text to TLS. Absent in release 0.1.0. */
+  tlsStage: z.enum(TLS_STAGES).optional(),
   /** Present while a drill has reserved or isolated this site. */
   drill: drillReservationSchema.optional(),
   /** Routine operations. Absent if this agent takes no part in them (a witness, or an earlier release). */

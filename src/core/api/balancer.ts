@@ -1,5 +1,6 @@
 // The schemas and routes of the balancer's control API, shared by the balancer and its clients.
 import * as z from "zod";
+import { TLS_STAGE_PATH } from "./tls-stage.ts";
 import type { ReachabilityRow, SiteHealth } from "../routing/health.ts";
 import { drainStatusSchema } from "./drains.ts";
 import type { Route } from "../routing/route.ts";
@@ -225,5 +226,10 @@ export const BALANCER_ROUTES = {
     summary: "Get site health, gateway reports, the route and the data planes, each with its reason",
   },
   metrics: { method: "GET", path: "/metrics", summary: "Get the metrics in Prometheus's text format" },
+  tlsStage: {
+    method: "GET",
+    path: TLS_STAGE_PATH,
+    summary: "Get the balancer's stage on the way from clear text to TLS",
+  },
   live: { method: "GET", path: "/livez", summary: "Check that the balancer process is alive" },
 } as const;

@@ -136,6 +136,31 @@ export const CERTIFICATE_ERRORS = {
     remedy:
       "Choose another name of up to 64 letters and digits. Spaces, dots, hyphens, apostrophes, `_` and `@` are allowed between them.",
   },
+  TLS_NOT_ENABLED: {
+    exitCodes: [1],
+    meaning:
+      "The site communicates in clear text, although the plan has neither 'certificates: none' nor a tunnel.",
+    remedy: "Store one join token on every site and gateway, and run 'outlast secure'.",
+  },
+  SECURE_REFUSED: {
+    exitCodes: [4],
+    meaning:
+      "'outlast secure' has not begun, because a machine lacks the join token or this release, or a site is not in working order.",
+    remedy: "Remove the cause that the message names, and run the command again.",
+  },
+  SECURE_UNSUPPORTED: {
+    exitCodes: [4],
+    meaning:
+      "The workload cannot change to TLS while it runs: it is distributed, or it uses MariaDB with user databases, the sample ledger with a password, or user databases on a volume. Nothing was changed.",
+    remedy:
+      "Run 'outlast certificates adopt', stop all agents, set spec.certificates to required, and start the agents and balancers again.",
+  },
+  SECURE_INCOMPLETE: {
+    exitCodes: [1],
+    meaning:
+      "'outlast secure' stopped midway, because a site or a balancer did not complete a stage in time. The sites can still communicate.",
+    remedy: "Remove the cause that the message names, and run the command again.",
+  },
   PLAN_ASKS_ALREADY: {
     exitCodes: [2],
     meaning:

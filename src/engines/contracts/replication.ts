@@ -15,8 +15,10 @@ export interface EngineReplication {
   readonly primaryConnectsToStandbys?: true;
   /** Formats the contents of a `passwordFile`. */
   readonly formatPasswordFile?: (password: string) => string;
-  /** The primary sets its role's password to that of the `passwordFile`, so the password can be rotated. */
+  /** A running member adopts a changed `passwordFile`, so the password can be rotated. */
   readonly rotatesPassword?: true;
+  /** Why the running member does not yet use what the site's TLS stage and `passwordFile` call for, or null if it does. */
+  readonly securingObstacle?: (member: MemberSpec, signal: AbortSignal) => Promise<string | null>;
   /** Present if the engine can be probed over new connections. */
   readonly checks?: (spec: CheckedMember) => EngineChecks;
   /** The greatest lag, in the engine's log positions, at which a standby counts as keeping up. */

@@ -1,7 +1,13 @@
 // Builds the command that starts an etcd member from the plan. Pure.
 import type { Plan } from "../../core/plan/plan.ts";
+import { hostPort } from "../../core/text/host-port.ts";
 import type { EngineInstallation, LaunchSpec, MemberSpec } from "../contracts/engine.ts";
-import { type TlsFiles, ownTlsIdentity, componentUrl } from "../../platform/certificates/tls-identity.ts";
+import {
+  type TlsFiles,
+  hasReachedTlsStage,
+  ownTlsIdentity,
+  componentUrl,
+} from "../../platform/certificates/tls-identity.ts";
 import { STORE_ACCESS_NAME } from "../../platform/certificates/token-certificates.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { etcdTimings } from "./cluster/timings.ts";
@@ -10,6 +16,25 @@ import { WITHOUT_PROXY } from "../../platform/runtime/child-environment.ts";
 
 export const etcdPeerUrl = (address: string, ports: EtcdPorts = ETCD_PORTS) =>
   componentUrl(address, ports.peer);
+
+/**
+ * While a workload changes to TLS, the client port serves both schemes. The peer port cannot, so it changes together with
+ * the member's peer URL.
+ */
+export function etcdListenArguments(
+  { address, listenAddress }: Pick<MemberSpec, "address" | "listenAddress">,
+  ports: EtcdPorts,
+): readonly string[] {
+  // A fenced member must have no listener that bypasses the fence.
+  const addresses =
+    address.startsWith("127.") || address === listenAddress ? [address] : [address, "127.0.0.1"];
+  const schemes =
+    ownTlsIdentity() === null ? ["http"] : hasReachedTlsStage("require") ? ["https"] : ["http", "https"];
+  const urls = addresses.flatMap((each) =>
+    schemes.map((scheme) => `${scheme}://${hostPort(each, ports.client)}`),
+  );
+  return [`--listen-client-urls=${urls.join(",")}`, `--listen-peer-urls=${etcdPeerUrl(address, ports)}`];
+}
 
 /**
  * The backend commit interval when etcd is the consensus store for another engine. The store has a few writes per
@@ -56,21 +81,16 @@ export function etcdLaunch(
   ports: EtcdPorts = ETCD_PORTS,
   quotaBytes: number = ETCD_QUOTA_BYTES,
 ): LaunchSpec {
-  const clientUrl = (address: string) => componentUrl(address, ports.client);
   const peerUrl = (address: string) => etcdPeerUrl(address, ports);
   const binary = installed.programs["etcd"];
   if (binary === undefined) throw new RangeError(`the installation ${installed.source} has no etcd`);
   const { heartbeatMs, electionTimeoutMs } = etcdTimings(plan);
-  // A fenced member must have no listener that bypasses the fence.
-  const hasSingleListener = member.address.startsWith("127.") || member.address === member.listenAddress;
-  const listenAddresses = hasSingleListener ? [member.address] : [member.address, "127.0.0.1"];
   const argv = [
     binary,
     `--name=${member.name}`,
     `--data-dir=${member.memberDirectory}`,
-    `--listen-client-urls=${listenAddresses.map(clientUrl).join(",")}`,
-    `--advertise-client-urls=${clientUrl(member.address)}`,
-    `--listen-peer-urls=${peerUrl(member.address)}`,
+    ...etcdListenArguments(member, ports),
+    `--advertise-client-urls=${componentUrl(member.address, ports.client)}`,
     `--initial-advertise-peer-urls=${peerUrl(member.address)}`,
     `--initial-cluster=${member.members.map(({ name, address }) => `${name}=${peerUrl(address)}`).join(",")}`,
     `--initial-cluster-state=${member.clusterState}`,

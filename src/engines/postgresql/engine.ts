@@ -3,6 +3,7 @@ import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
 import type { Engine } from "../contracts/engine.ts";
 import { postgresqlLayout } from "./layout.ts";
+import { encryptionObstacle } from "./checks/encryption.ts";
 import { postgresqlChecks } from "./checks/checks.ts";
 import { postgresqlEngineClient } from "./client.ts";
 import { postgresqlConfiguration } from "./config/configuration.ts";
@@ -37,6 +38,7 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
       ports: POSTGRESQL_PORTS,
       formatPasswordFile: postgresqlPasswordFile,
       rotatesPassword: true,
+      securingObstacle: encryptionObstacle,
       checks: (spec) => postgresqlChecks(spec, clock),
       maxHealthyLag: 8 * 1024 * 1024, // bytes
       restartedPrimaryCheck: "afterwards",

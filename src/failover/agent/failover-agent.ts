@@ -22,6 +22,7 @@ import { MEMBER_DOWN } from "./member/report.ts";
 import { newProblemBoard, type ProblemBoard } from "./readiness/problem-board.ts";
 import { startReadinessChecks } from "./readiness/readiness.ts";
 import { startAgentServer } from "./api/server.ts";
+import { siteSecuring } from "./securing.ts";
 import { startStoreServices } from "./store/services.ts";
 import { startFailoverHistoryRecorder } from "./store/history.ts";
 import { switchOverOnStop } from "./workflow/switchover-on-stop.ts";
@@ -231,6 +232,13 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
       peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),
       recordProbes: clientPath.receive,
       drills: options.drills,
+      securing: siteSecuring({
+        ...options,
+        ...resources,
+        self: plan.self,
+        voters: plan.voters,
+        engine: readiness.securing,
+      }),
       workflows: { ...workflows.handlers, rebuildStore: store.rebuildStore },
     }),
   );

@@ -15,6 +15,7 @@ import { newProblemBoard } from "./readiness/problem-board.ts";
 import { openWorkflowStore } from "./workflow/store.ts";
 import { dataDirectoryLocked, type FailoverAgentOptions, storeVotersOf } from "./loop/options.ts";
 import { openFailoverHistoryStore } from "./store/history.ts";
+import { siteSecuring } from "./securing.ts";
 import { startStoreAccess } from "./store/access.ts";
 import { storeDirectory } from "./store/local-member.ts";
 import { startStoreWatcher } from "./store/watcher.ts";
@@ -158,6 +159,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       report: () => witnessReport(observations()),
       peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,
+      securing: siteSecuring({ ...options, self, voters, storeMember, storeClient }),
       workflows: {
         token: await readAgentToken(options.tokenFileOverride, dataDirectory),
         begin: async () => ({

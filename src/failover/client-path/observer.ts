@@ -59,8 +59,9 @@ export async function observeSite(
   site: { readonly name: string; readonly address: string },
   { observer, probe, recordResult, findings, onAgentError, clock, signal }: ObserverOptions,
 ): Promise<void> {
-  const url = componentUrl(site.address, PORTS.agent) + AGENT_ROUTES.probes.path;
-  const agent = singleConnectionAgent(url);
+  const currentUrl = () => componentUrl(site.address, PORTS.agent) + AGENT_ROUTES.probes.path;
+  let url = currentUrl();
+  let agent = singleConnectionAgent(url);
   /** The epoch in which a probe of the service left a trace on the server. Later ones in that epoch are half-open. */
   const tracedEpochs = new Map<ClientService, number>();
   /** Why a probe of the current round could not be made. */
@@ -100,6 +101,12 @@ export async function observeSite(
   /** An agent that is down, or of an earlier release, names no targets. */
   const report = (results: ProbeReport["results"]): Promise<readonly ProbeTarget[]> =>
     withTimeout(REPORT_TIMEOUT_MS, signal, async (timeoutSignal) => {
+      // The scheme changes when the workload is secured.
+      if (url !== currentUrl()) {
+        agent.destroy();
+        url = currentUrl();
+        agent = singleConnectionAgent(url);
+      }
       try {
         const { body } = await requestJson(
           url,

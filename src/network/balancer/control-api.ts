@@ -1,5 +1,5 @@
 // Serves a balancer's control API, which api/balancer.ts defines. It makes no routing decisions.
-import Fastify, { type FastifyReply, type FastifyRequest } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { hostPort } from "../../core/text/host-port.ts";
 import {
   type DnsNamesResponse,
@@ -24,12 +24,8 @@ import type { ApplicationOffer } from "../../core/routing/application-offer.ts";
 import type { ReachabilityRow } from "../../core/routing/health.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { Route } from "../../core/routing/route.ts";
-import {
-  ownTlsIdentity,
-  reloadCertificateOnRenewal,
-  serverTlsOptions,
-} from "../../platform/certificates/tls-identity.ts";
-import { WITHOUT_JSON_SCHEMA } from "../../platform/protocols/http/without-json-schema.ts";
+import { tlsStage } from "../../platform/certificates/tls-identity.ts";
+import { newComponentServer } from "../../platform/protocols/http/component-server.ts";
 import { balancerRefusal, redirectRefusal } from "../../platform/certificates/client-authorization.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { refuse, refuseAtGateway, refuseBody } from "./api-refusal.ts";
@@ -71,14 +67,7 @@ export interface BalancerApi extends AsyncDisposable {
 
 export async function startBalancerApi(options: BalancerApiOptions): Promise<BalancerApi> {
   const { host, port, status, metrics, route, onHealthReport, names, onProbeRequest } = options;
-  const server = Fastify({
-    ...WITHOUT_JSON_SCHEMA,
-    logger: false,
-    bodyLimit: BODY_MAX_BYTES,
-    forceCloseConnections: true,
-    https: serverTlsOptions(),
-  });
-  if (ownTlsIdentity() !== null) reloadCertificateOnRenewal(server.server);
+  const server = newComponentServer(BODY_MAX_BYTES);
   server.addHook("onRequest", async ({ raw, method, routeOptions }, reply) => {
     // The matched route decides, because a query string or an escape changes the URL but not the handler.
     const isRedirect = method === "POST" && REDIRECTING_PATHS.includes(routeOptions.url);
@@ -226,6 +215,7 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
           ]),
         ),
   });
+  server.route({ ...routeOptionsOf(BALANCER_ROUTES.tlsStage), handler: () => ({ stage: tlsStage() }) });
   server.route({ ...routeOptionsOf(BALANCER_ROUTES.live), handler: () => ({ live: true }) });
   try {
     await server.listen({ host, port });

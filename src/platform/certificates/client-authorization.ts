@@ -13,7 +13,7 @@ import {
   type PeerIdentity,
 } from "../../core/access-control.ts";
 import { parsePemCertificates } from "./pem.ts";
-import { peerCertificateChain, isRevoked, ownTlsIdentity } from "./tls-identity.ts";
+import { peerCertificateChain, isRevoked, loadedTlsIdentity, ownTlsIdentity } from "./tls-identity.ts";
 
 /** The prefix of roles in a certificate's organisational units, which distinguishes them from a company's own units. */
 export const ROLE_PREFIX = "outlast:";
@@ -47,7 +47,7 @@ function readCredentials(socket: TLSSocket): ClientCredentials {
   const chain = peerCertificateChain(certificate);
   // CAs are compared by public key, which stays the same when a CA is renewed.
   const root = chain.at(-1)?.publicKey;
-  const authorities = parsePemCertificates(ownTlsIdentity()?.authority ?? "");
+  const authorities = parsePemCertificates(loadedTlsIdentity()?.authority ?? "");
   const isFromSiteCa = root !== undefined && authorities.some(({ publicKey }) => publicKey.equals(root));
   return { chain, principal: principalFromCertificate(certificate, !isFromSiteCa) };
 }

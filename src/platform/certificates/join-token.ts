@@ -8,6 +8,7 @@ import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { readText } from "../runtime/files/files.ts";
 import { newToken } from "../runtime/random.ts";
 import { orUnreadable } from "./certificate-directory.ts";
+import { hasReachedTlsStage } from "./tls-identity.ts";
 import type { CertificatePems } from "./validate.ts";
 
 /** The token's file in the certificates directory. */
@@ -85,9 +86,19 @@ export function setOwnJoinToken(token: JoinToken | null): void {
   ownToken = token?.kind === "site" ? token : null;
 }
 
-/** Returns a secret that is the same at every site, in hexadecimal, or null if this process has no site token. */
-export const workloadSecret = (purpose: string): string | null =>
+const ownSecret = (purpose: string): string | null =>
   ownToken === null ? null : deriveSecret(ownToken, purpose).toString("hex");
 
-/** The token with which the agents authorise changes, or null if this process has no site token. */
-export const sharedAgentToken = (): string | null => workloadSecret("agent-api");
+/**
+ * Returns a secret that is the same at every site, in hexadecimal, or null if this process has no site token. A token
+ * does not count before 'outlast secure' has found it at every site.
+ */
+export const workloadSecret = (purpose: string): string | null =>
+  hasReachedTlsStage("accept") ? ownSecret(purpose) : null;
+
+/** The token with which the agents authorise changes. Null without a site token, or if it could be sent in clear text. */
+export const sharedAgentToken = (): string | null =>
+  hasReachedTlsStage("require") ? ownSecret("agent-api") : null;
+
+/** Authorises 'outlast secure', which sends it only over TLS. Null without a site token. */
+export const securingSecret = (): string | null => ownSecret("securing");

@@ -11,9 +11,17 @@ import { type Credentials, readCredentials } from "./read-credentials.ts";
 import { certificateLifetimeMs } from "../runtime/directories.ts";
 import { type CertificateHolder, certificateHolders, ANONYMOUS_OPERATORS } from "./holders.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
-import type { RoutingPlan } from "../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
 import type { Clock } from "../runtime/clock.ts";
-import { setTlsIdentity, type TlsIdentity, installCrls } from "./tls-identity.ts";
+import { isStageBefore, type TlsStage } from "../../core/api/tls-stage.ts";
+import { readRecordedStage, recordStage } from "./stage-file.ts";
+import {
+  hasReachedTlsStage,
+  setTlsIdentity,
+  setTlsStage,
+  type TlsIdentity,
+  installCrls,
+} from "./tls-identity.ts";
 import type { Log } from "../runtime/log.ts";
 import { coalescedSleep } from "../runtime/coalesced-sleep.ts";
 import { rejectUnknownSites } from "../../core/plan/known-sites.ts";
@@ -22,6 +30,10 @@ export interface CertificatesOption {
   readonly certificates: string;
   /** Where an agent writes a certificate that it has issued from the join token, for etcd to read. */
   readonly certificateCopy?: string;
+  /** Where an agent or a balancer records its TLS stage. */
+  readonly stageDirectory?: string | undefined;
+  /** Set by an agent, which changes its stage only on request. Every other process follows the agents. */
+  readonly agent?: { readonly hasRunBefore: boolean };
 }
 
 /** Null means a client command, which may also present a site's certificate. */
@@ -77,6 +89,42 @@ function setOwnCredentials(credentials: Credentials): void {
   setTlsIdentity(credentials.identity);
 }
 
+async function loadCredentials(
+  plan: RoutingPlan,
+  options: CertificatesOption,
+  subject: CertificateSubject,
+  clock: Clock,
+): Promise<Credentials> {
+  const holder = holderOf(plan, subject);
+  const credentials = await readOwnCredentials(plan, options, holder, new Date(clock.wall()), null);
+  installCrls(await readOwnCrls(options.certificates, holder, credentials));
+  setOwnCredentials(credentials);
+  return credentials;
+}
+
+/** A workload whose plan lacks the key may have been created in clear text, and 'outlast secure' may change that. */
+const hasStages = (plan: RoutingPlan): boolean => plan.certificates === undefined && hasWorkload(plan);
+
+/** The highest stage that this process has recorded, or has learned from an authenticated agent. */
+let confirmedStage: TlsStage = "clear";
+
+async function confirmStage({ stageDirectory }: CertificatesOption, stage: TlsStage): Promise<void> {
+  if (isStageBefore(confirmedStage, stage)) confirmedStage = stage;
+  if (stageDirectory !== undefined) await recordStage(stageDirectory, confirmedStage);
+  setTlsStage(confirmedStage);
+}
+
+/** Returns false if no agent answers. */
+async function followAgents(
+  plan: RoutingPlan,
+  options: CertificatesOption,
+  { identity }: Credentials,
+): Promise<boolean> {
+  const stage = await (await import("./discover-stage.ts")).discoverTlsStage(plan, identity);
+  if (stage !== null) await confirmStage(options, stage);
+  return stage !== null;
+}
+
 /** Throws OutlastError (exit 2), so that an invalid certificate is rejected before anything starts. */
 export async function loadTlsIdentity(
   plan: RoutingPlan,
@@ -84,11 +132,23 @@ export async function loadTlsIdentity(
   subject: CertificateSubject,
   clock: Clock,
 ): Promise<void> {
-  if (!(await usesTls(plan, options.certificates))) return;
-  const holder = holderOf(plan, subject);
-  const credentials = await readOwnCredentials(plan, options, holder, new Date(clock.wall()), null);
-  installCrls(await readOwnCrls(options.certificates, holder, credentials));
-  setOwnCredentials(credentials);
+  const { certificates, stageDirectory, agent } = options;
+  if (!hasStages(plan)) {
+    if (!(await usesTls(plan, certificates))) return;
+    const { token } = await loadCredentials(plan, options, subject, clock);
+    // The record keeps the site on TLS if the key is ever removed from the plan.
+    return await confirmStage(token === null ? { certificates } : options, "secured");
+  }
+  const recorded = stageDirectory === undefined ? null : await readRecordedStage(stageDirectory);
+  confirmedStage = recorded ?? "clear";
+  setTlsStage(confirmedStage);
+  // A token does not change what a site speaks that has run without one, and a bad token does not stop it.
+  if (recorded === null && (agent?.hasRunBefore === true || !(await usesTls(plan, certificates)))) return;
+  const credentials = await loadCredentials(plan, options, subject, clock);
+  if (recorded !== null || (await followAgents(plan, options, credentials))) return;
+  // If no agent answers, a new site creates its workload with TLS, and a client permits no clear text for now.
+  if (agent === undefined) setTlsStage("require");
+  else await confirmStage(options, "secured");
 }
 
 /** The parts of an identity that determine what this process presents and whom it trusts. */
@@ -96,6 +156,7 @@ const trustKey = ({ authority, persons: users, certificate, files }: TlsIdentity
   JSON.stringify([authority, users, certificate, files?.crl]);
 
 const RELOAD_INTERVAL_MS = 60_000;
+const STAGE_INTERVAL_MS = 2_000;
 const EXPIRY_WARNING_MS = 30 * 86_400_000;
 const RELOADS_PER_WARNING = 1_440;
 
@@ -144,7 +205,10 @@ export function reloadTlsIdentity(
   }
 
   async function reloadLoop(): Promise<void> {
-    for (let reloads = 0; ownCredentials !== null && !stop.signal.aborted; reloads += 1) {
+    for (let reloads = 0; !stop.signal.aborted; reloads += 1) {
+      while (ownCredentials === null && hasStages(plan) && !stop.signal.aborted)
+        await coalescedSleep(clock, reloadIntervalMs, stop.signal);
+      if (ownCredentials === null) return;
       const now = new Date(clock.wall());
       await reload(holderOf(plan, subject), ownCredentials, now);
       const { endsAt: expiresAt, isFromToken = false } = ownCredentials.identity;
@@ -154,7 +218,25 @@ export function reloadTlsIdentity(
       await coalescedSleep(clock, reloadIntervalMs, stop.signal);
     }
   }
-  const loop = reloadLoop();
+
+  /** Until the workload uses the token, a mistaken one can be replaced. */
+  async function loadNewToken(): Promise<void> {
+    const token = await readJoinToken(options.certificates, plan.name);
+    if (token !== null && JSON.stringify(token) !== JSON.stringify(ownCredentials?.token))
+      await loadCredentials(plan, options, subject, clock);
+  }
+
+  async function stageLoop(): Promise<void> {
+    while (hasStages(plan) && !hasReachedTlsStage("secured") && !stop.signal.aborted) {
+      if (!hasReachedTlsStage("accept")) await tryReload("join token", loadNewToken);
+      await tryReload("TLS stage", async () => {
+        if (options.agent === undefined && ownCredentials !== null)
+          await followAgents(plan, options, ownCredentials);
+      });
+      await coalescedSleep(clock, STAGE_INTERVAL_MS, stop.signal);
+    }
+  }
+  const loop = Promise.all([reloadLoop(), stageLoop()]);
   return {
     [Symbol.asyncDispose]: async () => {
       stop.abort();

@@ -1,6 +1,7 @@
 // Holds this process's TLS identity: the certificate that it presents and the CA that it trusts. A process represents
 // one site, gateway or user, so the identity is process-wide, and no call can forget it and fall back to plain text. It
-// is null if the plan uses no certificates, and nothing is then encrypted.
+// is null if the workload uses no certificates, and nothing is then encrypted. While a running workload changes to TLS,
+// the process's stage limits what the identity is used for.
 //
 // Only a client of several workloads, each with its own CA, needs several identities (`withClientIdentity`).
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -14,6 +15,7 @@ import {
   type PeerCertificate,
   type SecureContext,
 } from "node:tls";
+import { isStageBefore, type TlsStage } from "../../core/api/tls-stage.ts";
 import { isFencedEngineAddress } from "../../core/plan/site-address.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 
@@ -63,10 +65,12 @@ interface LoadedIdentity {
 }
 
 let ownIdentity: LoadedIdentity | null = null;
+let stage: TlsStage = "secured";
+const stageListeners = new Set<() => void>();
 const clientScope = new AsyncLocalStorage<{ readonly identity: LoadedIdentity | null }>();
 const clientIdentity = (): LoadedIdentity | null => {
   const scope = clientScope.getStore();
-  return scope === undefined ? ownIdentity : scope.identity;
+  return scope !== undefined ? scope.identity : hasReachedTlsStage("connect") ? ownIdentity : null;
 };
 const servers = new Set<TlsServer>();
 const installedCrls = new Map<string, Crl>();
@@ -85,6 +89,21 @@ const serverPems = (identity: TlsIdentity) => ({
 export function setTlsIdentity(identity: TlsIdentity): void {
   ownIdentity = { identity, context: createSecureContext(pems(identity)) };
   for (const server of servers) server.setSecureContext(serverPems(identity));
+}
+
+/** A process that can never change its stage counts as "secured" here, even if it has no identity. */
+export const hasReachedTlsStage = (other: TlsStage): boolean => !isStageBefore(stage, other);
+
+export const tlsStage = (): TlsStage => (ownIdentity === null ? "clear" : stage);
+
+export function setTlsStage(next: TlsStage): void {
+  stage = next;
+  for (const listener of stageListeners) listener();
+}
+
+export function onTlsStageChange(listener: () => void): Disposable {
+  stageListeners.add(listener);
+  return { [Symbol.dispose]: () => void stageListeners.delete(listener) };
 }
 
 /** Runs `action` with `identity` for its outgoing requests, or in plain text if it is null. Servers are unaffected. */
@@ -128,7 +147,11 @@ export function peerCertificateChain(
   return [...chain.values()];
 }
 
-export const ownTlsIdentity = (): TlsIdentity | null => ownIdentity?.identity ?? null;
+/** The identity whatever the stage, for the APIs of agents and balancers. */
+export const loadedTlsIdentity = (): TlsIdentity | null => ownIdentity?.identity ?? null;
+
+export const ownTlsIdentity = (): TlsIdentity | null =>
+  hasReachedTlsStage("accept") ? loadedTlsIdentity() : null;
 
 /** The client's TLS context. The server's certificate must come from the same CA and match the address. */
 export const clientTlsContext = (): SecureContext | null => clientIdentity()?.context ?? null;
@@ -150,10 +173,8 @@ export const checkServerCertificate = (host: string, certificate: PeerCertificat
     : undefined);
 
 /** The server's TLS options, which reject clients without a certificate from a trusted CA. */
-export const serverTlsOptions = (): ServerOptions | null =>
-  ownIdentity === null
-    ? null
-    : { ...serverPems(ownIdentity.identity), requestCert: true, rejectUnauthorized: true };
+export const serverTlsOptions = (identity = ownTlsIdentity()): ServerOptions | null =>
+  identity === null ? null : { ...serverPems(identity), requestCert: true, rejectUnauthorized: true };
 
 /** Keeps the server's certificate up to date until it closes. */
 export function reloadCertificateOnRenewal(server: TlsServer): void {

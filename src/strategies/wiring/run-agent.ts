@@ -26,7 +26,7 @@ import { ownTlsIdentity } from "../../platform/certificates/tls-identity.ts";
 import type { WitnessAgent } from "../../failover/agent/witness-agent.ts";
 import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
 import { ledgerPasswordProblems, withSiteLedgerPassword } from "./ledger-password.ts";
-import { checkExistingData } from "./check-existing-data.ts";
+import { checkExistingData, holdsMember } from "./check-existing-data.ts";
 import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-agent.ts";
 import { createPlanEngine } from "./engine-drivers.ts";
 import { strategyOf } from "../table.ts";
@@ -66,7 +66,12 @@ export async function runSiteAgent(
 ): Promise<void> {
   const manager = serviceManager();
   const { plan } = watchedPlan;
-  const tlsOptions = { ...options, certificateCopy: resolve(options.data, "certificates") };
+  const tlsOptions = {
+    ...options,
+    certificateCopy: resolve(options.data, "certificates"),
+    stageDirectory: options.data,
+    agent: { hasRunBefore: await holdsMember(options.data) },
+  };
   await loadTlsIdentity(plan, tlsOptions, options, clock);
   await using _tlsReloader = reloadTlsIdentity(plan, tlsOptions, options, { clock, log });
   while ((await runUntilStopped(options, watchedPlan, log, signal, manager)) === "again");
@@ -127,7 +132,7 @@ function recordFailovers(
   plan: Plan,
   { problems }: FailoverAgent,
 ): AsyncDisposable {
-  const identity = ownTlsIdentity() === null ? [] : ["--certificates", certificates, "--as-site", site];
+  const identity = ["--certificates", certificates, "--as-site", site];
   const argv = outlastCommand("history", "--record", "-f", file, "--via", site, ...identity);
   return startFailoverRecorder({
     readHistory: async (signal) => (await fetchFailoverHistory(plan, site, signal))?.items ?? [],

@@ -10,7 +10,7 @@ export type Release = "first" | "this";
 
 export interface TwoReleases {
   /** All sites begin with the earlier release. */
-  readonly options: Pick<RigAgentsOptions, "readHostname" | "isEarlierRelease" | "agentCommand">;
+  readonly options: Required<Pick<RigAgentsOptions, "readHostname" | "isEarlierRelease" | "agentCommand">>;
   /**
    * Replaces the agent but keeps its child processes, as `systemctl reload` does. Returns how many milliseconds the
    * site had no responding agent.

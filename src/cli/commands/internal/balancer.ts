@@ -70,8 +70,9 @@ async function runBalancer(options: Options): Promise<void> {
   const pinned = await pinPlan(declaredPlan, options.file, stateDirectory, { clock: systemClock, log });
   const { plan } = pinned;
   const holder = target.kind === "site" ? { site: target.name } : { region: target.name };
-  await loadTlsIdentity(plan, options, holder, systemClock);
-  await using _identity = reloadTlsIdentity(plan, options, holder, { clock: systemClock, log });
+  const tlsOptions = { ...options, stageDirectory: options.state };
+  await loadTlsIdentity(plan, tlsOptions, holder, systemClock);
+  await using _identity = reloadTlsIdentity(plan, tlsOptions, holder, { clock: systemClock, log });
   const common = { plan, stateDirectory, log, clock: systemClock };
   const tools = toolsIn(options.tools);
   await using _running =

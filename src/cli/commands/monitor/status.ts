@@ -10,6 +10,7 @@ import {
   type StatusReport,
   waitForVerifiedStatus,
 } from "../../../failover/client/status-report.ts";
+import { clearTextProblems } from "../../../failover/status/clear-text.ts";
 import { withExternalProblems } from "../../../failover/status/external-problems.ts";
 import { queryBalancerFindings } from "../../../network/balancer/status/workload-findings.ts";
 import { balancerStatusExitCode, balancerStatusSamples } from "../../../network/balancer/status/format.ts";
@@ -155,7 +156,12 @@ async function show(options: Options): Promise<void> {
     const status = aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill });
     return withExternalProblems(status, {
       ...dns,
-      problems: [...dns.problems, ...tunnel, ...(await readPastFailovers(status)).problems],
+      problems: [
+        ...dns.problems,
+        ...tunnel,
+        ...clearTextProblems(plan, answers),
+        ...(await readPastFailovers(status)).problems,
+      ],
     });
   };
   const viewOf = async (report: StatusReport) =>

@@ -229,7 +229,7 @@ export function build(): Command {
     .action(show);
   certificates
     .command("adopt")
-    .description("Prepare a running workload for enabling TLS")
+    .description("Prepare a workload for a restart with TLS, if 'outlast secure' does not support it")
     .addOption(planOption("the current plan file, with site addresses"))
     .action(adopt);
   return certificates;

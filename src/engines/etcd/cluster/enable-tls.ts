@@ -1,7 +1,7 @@
-// Prepares an etcd cluster that was bootstrapped without certificates for TLS. Its members keep their "http:" peer URLs
-// permanently, and would not find each other with TLS. Each therefore gets a second, "https:" URL while the cluster
-// still runs without TLS; after the change, peers use the URL that responds. Idempotent.
+// Changes the peer URLs of an etcd cluster that was bootstrapped without certificates. Its members would otherwise keep
+// their "http:" URLs permanently, and would not find each other with TLS. Idempotent.
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { hostPort } from "../../../core/text/host-port.ts";
 import { startEtcdClient } from "../../../platform/protocols/etcd/client.ts";
 import { Cluster } from "../../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import type { MemberLocation } from "../../contracts/engine.ts";
@@ -16,9 +16,10 @@ export function withSecureUrls(peerUrls: readonly string[]): readonly string[] |
   return urls.size === peerUrls.length ? null : [...urls];
 }
 
-/** Uses the first member that responds. Returns the names of the members that were updated. */
-export async function addTlsPeerUrls(
+/** Uses the first member that responds. `urlsFor` returns null to leave a member. Returns the names of those updated. */
+async function updatePeerUrls(
   members: MemberLocation["members"],
+  urlsFor: (name: string, peerUrls: readonly string[]) => readonly string[] | null,
   ports: EtcdPorts,
   signal: AbortSignal,
 ): Promise<Outcome<readonly string[]>> {
@@ -33,7 +34,7 @@ export async function addTlsPeerUrls(
     }
     const updatedMembers: string[] = [];
     for (const { ID, name, peerURLs } of list.value.members) {
-      const urls = withSecureUrls(peerURLs);
+      const urls = urlsFor(name, peerURLs);
       if (urls === null) continue;
       const updated = await etcd.call(Cluster.method.memberUpdate, { ID, peerURLs: [...urls] }, options());
       if (updated.kind !== "done") return updated;
@@ -42,4 +43,19 @@ export async function addTlsPeerUrls(
     return done(updatedMembers);
   }
   return lastOutcome;
+}
+
+/** For a cluster that is stopped and started with TLS. Each member gets a second URL, and peers use the one that responds. */
+export const addTlsPeerUrls = (members: MemberLocation["members"], ports: EtcdPorts, signal: AbortSignal) =>
+  updatePeerUrls(members, (_name, peerUrls) => withSecureUrls(peerUrls), ports, signal);
+
+/** For one member of a running cluster, which must restart with a TLS listener next. */
+export function useTlsPeerUrl(
+  member: Pick<MemberLocation, "name" | "address">,
+  members: MemberLocation["members"],
+  ports: EtcdPorts,
+  signal: AbortSignal,
+): Promise<Outcome<readonly string[]>> {
+  const url = `https://${hostPort(member.address, ports.peer)}`;
+  return updatePeerUrls(members, (name) => (name === member.name ? [url] : null), ports, signal);
 }

@@ -17,7 +17,7 @@ import { describeMemberData } from "../../shared/stopped-member.ts";
 import { startAgentRolePool } from "../connection/agent-pool.ts";
 import type { PostgresqlRow } from "../connection/pool.ts";
 import { AUTO_CONF } from "./restore-overrides.ts";
-import { isPeerTrafficEncrypted } from "../connection/encryption.ts";
+import { isTlsOffered } from "../connection/encryption.ts";
 import { serverErrorOf } from "../connection/errors.ts";
 import { postgresArguments, postgresqlBinary } from "../launch.ts";
 import { postgresqlLayout } from "../layout.ts";
@@ -177,7 +177,7 @@ export function postgresqlConfiguration(
       const onCommandLine = postgresArguments(installed, member, {}).some((word) =>
         word.startsWith(`${name}=`),
       );
-      return onCommandLine || MANAGED_BY_OUTLAST.test(name) || (name === "ssl" && isPeerTrafficEncrypted())
+      return onCommandLine || MANAGED_BY_OUTLAST.test(name) || (name === "ssl" && isTlsOffered())
         ? `${name} is managed by Outlast, because failover depends on it (see docs/how-to/operate.md)`
         : null;
     },

@@ -4,7 +4,12 @@ import { makeDirectory, readText, writeFileAtomic } from "../../../platform/runt
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
-import { installSiteCertificate, ENCRYPTION_ON, isPeerTrafficEncrypted } from "../connection/encryption.ts";
+import {
+  installSiteCertificate,
+  ENCRYPTION_ON,
+  isTlsOffered,
+  withCurrentEncryption,
+} from "../connection/encryption.ts";
 import { postgresqlLayout } from "../layout.ts";
 import { DRAINING_SETTING } from "../schema.ts";
 import {
@@ -83,7 +88,7 @@ export const writeManagedSettings = (
 
 /** Peers authenticate each other with the password, so a ledger without one has no TLS. */
 async function ledgerTlsLines({ passwordFile, memberDirectory }: MemberFiles): Promise<readonly string[]> {
-  if (passwordFile === undefined || !isPeerTrafficEncrypted()) return [];
+  if (passwordFile === undefined || !isTlsOffered()) return [];
   await makeDirectory(engineOwnedDirectory(memberDirectory), 0o700);
   return [...(await installSiteCertificate(memberDirectory)), ENCRYPTION_ON];
 }
@@ -94,7 +99,7 @@ async function writeUserDatabaseConfig(member: MemberFiles, settings: Replicatio
   await makeDirectory(engineOwnedDirectory(member.memberDirectory), 0o700); // access to this directory is superuser access
   const managedLines = [
     ...replicationSettingLines(member.name, settings, member),
-    ...(isPeerTrafficEncrypted() ? [ENCRYPTION_ON] : []),
+    ...(isTlsOffered() ? [ENCRYPTION_ON] : []),
     ...(settings.keepsUpstream !== true && (await isAdoptedServer(member.memberDirectory))
       ? [NO_FORMER_SLOT]
       : []),
@@ -122,14 +127,19 @@ const currentAccessRules = async (member: MemberFiles, draining: boolean): Promi
         (await readText(postgresqlLayout(member.memberDirectory).hbaFile)) ?? "",
       );
 
-/** Brings pg_hba.conf up to date with the plan's sites and the user's rules. Returns whether the engine has to reload it. */
+/** Brings pg_hba.conf up to date with the plan's sites and the user's rules, and both files with the TLS stage. Returns whether the engine has to reload them. */
 export const refreshAccessRules = (member: MemberFiles): Promise<boolean> =>
   serialised(async () => {
     const { configFile, hbaFile } = postgresqlLayout(member.memberDirectory);
     const text = await readText(configFile);
-    return (
-      text !== null && (await writeIfChanged([[hbaFile, await currentAccessRules(member, isDraining(text))]]))
-    );
+    if (text === null) return false;
+    return await writeIfChanged([
+      [hbaFile, await currentAccessRules(member, isDraining(text))],
+      [
+        configFile,
+        member.hasUserDatabases === true ? await withCurrentEncryption(text, member.memberDirectory) : text,
+      ],
+    ]);
   });
 
 /** Changes only the drain state. The synchronous standbys stay as they were last written. */

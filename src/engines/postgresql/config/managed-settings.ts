@@ -1,7 +1,11 @@
 // Generates the access rules, and the two replication settings that change at run time and have their own file. Pure.
 import { familyOf, hostPrefix } from "../../../platform/protocols/ip-address.ts";
 import type { SyncStandbyConfig, MemberSpec } from "../../contracts/engine.ts";
-import { ENCRYPTED_CONNECTION, isPeerTrafficEncrypted } from "../connection/encryption.ts";
+import {
+  ENCRYPTED_CONNECTION,
+  isClearTextRefused,
+  isPeerTrafficEncrypted,
+} from "../connection/encryption.ts";
 import { AGENT_ROLE, LEDGER_DATABASE, LEDGER_ROLE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { POSTGRESQL_PORTS } from "../ports.ts";
@@ -165,7 +169,7 @@ type MemberAccess = Pick<MemberSpec, "members" | "listenAddress" | "passwordFile
 export const agentAccessOf = ({ members, listenAddress, passwordFile }: MemberAccess): readonly string[] =>
   passwordFile === undefined || listenAddress === undefined
     ? agentAccess(members, listenAddress)
-    : passwordAgentAccess(members, listenAddress, isPeerTrafficEncrypted() ? "hostssl" : "host");
+    : passwordAgentAccess(members, listenAddress, isClearTextRefused() ? "hostssl" : "host");
 
 /**
  * Generates the ledger's pg_hba.conf. The superuser and replication are admitted only from the members' addresses, and

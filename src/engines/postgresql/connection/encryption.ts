@@ -3,14 +3,17 @@
 // certificate therefore does not matter, and users can keep their own for their clients.
 import { join } from "node:path";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
-import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
+import { hasReachedTlsStage, ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import { postgresqlLiteral } from "../literal.ts";
 
 /** The mode of the engine's files. OWNER_ONLY in src/platform/runtime/files/files.ts is for the agent's own. */
 const OWNER_READ_ONLY = 0o400;
 
-export const isPeerTrafficEncrypted = (): boolean => ownTlsIdentity() !== null;
+/** These three become true in this order while a running workload changes to TLS. */
+export const isTlsOffered = (): boolean => ownTlsIdentity() !== null;
+export const isPeerTrafficEncrypted = (): boolean => isTlsOffered() && hasReachedTlsStage("connect");
+export const isClearTextRefused = (): boolean => isTlsOffered() && hasReachedTlsStage("require");
 
 /**
  * libpq connection parameters. The files must be named, or libpq would verify the server against a
@@ -41,4 +44,23 @@ export async function installSiteCertificate(memberDirectory: string): Promise<r
   ] as const)
     if ((await readText(file)) !== text) await writeFileAtomic(file, text, OWNER_READ_ONLY);
   return [`ssl_cert_file = ${postgresqlLiteral(certificate)}`, `ssl_key_file = ${postgresqlLiteral(key)}`];
+}
+
+/**
+ * Adds to the managed settings what the site's TLS stage has come to require since they were written. The source and the
+ * synchronous standbys stay as they are.
+ */
+export async function withCurrentEncryption(settings: string, memberDirectory: string): Promise<string> {
+  if (!isTlsOffered()) return settings;
+  const certificate = settings.includes(`\n${ENCRYPTION_ON}\n`)
+    ? null
+    : await installSiteCertificate(memberDirectory);
+  const edit = (line: string): readonly string[] => {
+    if (line.startsWith("primary_conninfo = ") && isPeerTrafficEncrypted() && !line.includes("sslmode="))
+      return [line.replace(" passfile=", ` ${ENCRYPTED_CONNECTION.join(" ")} passfile=`)];
+    if (certificate === null) return [line];
+    if (line.startsWith("unix_socket_directories = ")) return [...certificate, line];
+    return line.startsWith("synchronous_standby_names = ") ? [line, ENCRYPTION_ON] : [line];
+  };
+  return settings.split("\n").flatMap(edit).join("\n");
 }

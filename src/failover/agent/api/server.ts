@@ -1,6 +1,6 @@
 // Serves the agent's HTTP API, as defined by src/core/api/agent-routes.ts.
 import { createHash, timingSafeEqual } from "node:crypto";
-import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { hostPort } from "../../../core/text/host-port.ts";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { type ProbeReport, probeReportSchema, type ProbeTarget } from "../../../core/api/client-path.ts";
@@ -13,7 +13,10 @@ import {
 } from "../../../core/api/operations.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/api/metrics-text.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { WITHOUT_JSON_SCHEMA } from "../../../platform/protocols/http/without-json-schema.ts";
+import { newComponentServer } from "../../../platform/protocols/http/component-server.ts";
+import { securingSecret } from "../../../platform/certificates/join-token.ts";
+import { securingRequestSchema } from "../../../core/api/tls-stage.ts";
+import { currentAgentToken, type Securing } from "../securing.ts";
 import { addDrillRoute, type AgentDrillOptions, startDrillSlot } from "./drills.ts";
 import type { SiteCheck } from "../workflow/site-checks.ts";
 import { agentMetrics } from "./metrics.ts";
@@ -28,11 +31,7 @@ import {
   type UserRole,
   requiredRoles,
 } from "../../../core/access-control.ts";
-import {
-  ownTlsIdentity,
-  reloadCertificateOnRenewal,
-  serverTlsOptions,
-} from "../../../platform/certificates/tls-identity.ts";
+import { ownTlsIdentity, tlsStage } from "../../../platform/certificates/tls-identity.ts";
 import {
   hasNamedUsers,
   readRefusal,
@@ -68,6 +67,8 @@ export interface AgentHandlers {
   /** Present only for single-primary strategies. */
   readonly workflows?: WorkflowHandlers;
   readonly drills?: AgentDrillOptions | undefined;
+  /** Present only for single-primary strategies. */
+  readonly securing?: Securing;
 }
 
 export interface WorkflowHandlers {
@@ -147,7 +148,8 @@ function authorisationFailure(
   const principal = requestPrincipal(raw);
   const denial = checkAccess(principal, roles, hasNamedUsers());
   if (denial !== null) return { status: 403, body: denial };
-  if (principal.kind === "person" || isSameToken(headers.authorization, token)) return null;
+  if (principal.kind === "person" || isSameToken(headers.authorization, currentAgentToken(token)))
+    return null;
   return { status: 401, body: { error: TOKEN_REQUIRED } };
 }
 
@@ -217,15 +219,28 @@ function addOperationRoutes(app: FastifyInstance, operations: OperationHandlers,
   );
 }
 
+function addTlsStageRoutes(app: FastifyInstance, securing: Securing | undefined): void {
+  app.get(AGENT_ROUTES.tlsStage.path, (_request, reply) => send(reply, 200, { stage: tlsStage() }));
+  app.post(AGENT_ROUTES.advanceTlsStage.path, async ({ headers, body }, reply) => {
+    const secret = securingSecret();
+    if (secret === null || !isSameToken(headers.authorization, secret))
+      return send(reply, 401, { error: "this request requires the same join token as the agent has" });
+    const parsed = securingRequestSchema.safeParse(body);
+    if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
+    if (securing?.isSupported !== true)
+      return tlsStage() === "secured"
+        ? send(reply, 200, { stage: "secured", obstacle: null })
+        : send(reply, 409, { error: "this kind of workload cannot change to TLS while it runs" });
+    return await securing.advance(parsed.data.stage).then(
+      (progress) => send(reply, 200, progress),
+      (cause: unknown) => send(reply, 503, { error: errorMessage(cause) }),
+    );
+  });
+}
+
 /** Listens on the site's address; throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
 export async function startAgentServer(address: string, handlers: AgentHandlers): Promise<AsyncDisposable> {
-  const app = Fastify({
-    ...WITHOUT_JSON_SCHEMA,
-    forceCloseConnections: true,
-    bodyLimit: 1_024,
-    https: serverTlsOptions(),
-  });
-  if (ownTlsIdentity() !== null) reloadCertificateOnRenewal(app.server);
+  const app = newComponentServer(1_024);
   const { drills } = handlers;
   const drillSlot = drills === undefined ? null : startDrillSlot(drills);
   const status = (): AgentStatus => {
@@ -236,6 +251,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
       ...(handlers.workflows?.operations?.addTo(baseStatus) ?? baseStatus),
       ...(drill === null ? {} : { drill }),
       ...(handlers.plan === undefined ? {} : { creationValues: creationValuesOf(handlers.plan) }),
+      tlsStage: tlsStage(),
       ...(identity === null || identity.isFromToken === true
         ? {}
         : { certificate: { endsAt: identity.endsAt } }),
@@ -251,6 +267,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
       requesterOf: ({ raw }, suppliedName) => formatRequester(requestPrincipal(raw), suppliedName),
     });
   app.get(AGENT_ROUTES.status.path, (_request, reply) => send(reply, 200, status()));
+  addTlsStageRoutes(app, handlers.securing);
   app.get(AGENT_ROUTES.live.path, (_request, reply) => send(reply, 200, { site: handlers.site }));
   app.post(AGENT_ROUTES.peerRestarted.path, async (request, reply) => {
     const denial = checkMachineAccess(requestPrincipal(request.raw));

@@ -10,7 +10,7 @@ import {
   singleConnectionAgent,
   requestErrorMessage,
 } from "../../../platform/protocols/http/client.ts";
-import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
+import { componentUrl, hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 
 export type LogIn = NonNullable<EngineChecks["standbys"]>["logIn"];
@@ -53,7 +53,10 @@ async function unreachable(
 
 /** Returns null if the peer's store member responds. */
 async function probeStore({ address }: PeerCheckTarget, signal: AbortSignal): Promise<string | null> {
-  const url = `${componentUrl(address, PORTS.storePeer)}/version`;
+  // While the workload changes to TLS, only the client port serves both schemes.
+  const port =
+    hasReachedTlsStage("accept") && !hasReachedTlsStage("require") ? PORTS.storeClient : PORTS.storePeer;
+  const url = `${componentUrl(address, port)}/version`;
   const agent = singleConnectionAgent(url);
   try {
     await requestJson(url, signal, undefined, {}, { agent });

@@ -2,8 +2,10 @@
 // holders of the join token derive it; without a token, it holds the password. Each site also has the password in a file,
 // because a standby needs it while the store is unavailable.
 import { chmod, chown } from "node:fs/promises";
+import { orThrow } from "../../../core/outcome.ts";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { invalidJoinToken, workloadSecret } from "../../../platform/certificates/join-token.ts";
+import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { newId, newToken } from "../../../platform/runtime/random.ts";
@@ -22,7 +24,9 @@ const tokenFingerprint = (): string | null => workloadSecret("fingerprint")?.sli
 
 function newStoredValue(): string {
   const fingerprint = tokenFingerprint();
-  return fingerprint === null ? newToken() : `${NONCE_PREFIX}${fingerprint}:${newToken()}`;
+  return fingerprint === null || !hasReachedTlsStage("connect")
+    ? newToken()
+    : `${NONCE_PREFIX}${fingerprint}:${newToken()}`;
 }
 
 /** Throws JOIN_TOKEN_INVALID if the value was written by a site with another token. */
@@ -112,4 +116,20 @@ export async function rotateEnginePassword(
     signal,
   );
   return swapOutcome.kind === "swapped" ? swapOutcome.revision : null;
+}
+
+/**
+ * Replaces a password that the store holds in plain text by a nonce, and returns the nonce's revision. Throws if the store
+ * does not confirm it.
+ */
+export async function replaceExposedPassword(
+  options: Pick<EnginePasswordOptions, "storeClient" | "author">,
+  signal: AbortSignal,
+): Promise<number> {
+  const { entries } = orThrow(await options.storeClient.readKeys({ keys: [KEY] }, signal));
+  const entry = entries.find(({ key }) => key === KEY);
+  if (entry?.value.startsWith(NONCE_PREFIX) === true) return entry.revision;
+  const revision = await rotateEnginePassword(options, signal);
+  if (revision === null) throw new Error("the consensus store has not confirmed the new password");
+  return revision;
 }

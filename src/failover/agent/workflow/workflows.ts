@@ -1,5 +1,6 @@
 // Wires together this site's workflows: accepting requests, driving the running workflow, and querying other sites for
 // its steps.
+import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { sharedAgentToken } from "../../../platform/certificates/join-token.ts";
 import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
@@ -107,7 +108,7 @@ export interface WorkflowServices {
 export async function readAgentToken(tokenFile: string | null, dataDirectory: string): Promise<string> {
   const file = tokenFile ?? join(dataDirectory, "token");
   const storedToken = (await readText(file))?.trim();
-  const sharedToken = tokenFile === null ? sharedAgentToken() : null;
+  const sharedToken = tokenFile === null && hasReachedTlsStage("secured") ? sharedAgentToken() : null;
   if (storedToken !== undefined && storedToken !== "" && storedToken === (sharedToken ?? storedToken)) {
     if (tokenFile === null) await restrictToOwner(file); // leave a given file's mode to its owner
     return storedToken;

@@ -22,6 +22,7 @@ export function componentConnection(host: string, port: number, maxBytes: number
   /** Set until a new TLS connection has answered or failed. */
   let handshake: Handshake | null = null;
   let crls = crlGeneration();
+  let isClearText = clientTlsContext() === null;
   let caller: PromiseWithResolvers<HttpResponse> | null = null;
   let lastExchange = Promise.resolve();
 
@@ -38,6 +39,8 @@ export function componentConnection(host: string, port: number, maxBytes: number
     // Only a handshake finds that the server's certificate has been revoked.
     if (crls !== crlGeneration()) connection.close("a new certificate revocation list was loaded");
     crls = crlGeneration();
+    if (isClearText && clientTlsContext() !== null) connection.close("the workload has changed to TLS");
+    isClearText = clientTlsContext() === null;
     try {
       const response = await connection.send(request);
       // The connection may have been opened with a certificate that has since been replaced and revoked.

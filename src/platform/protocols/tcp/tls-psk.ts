@@ -6,13 +6,18 @@ const IDENTITY = "outlast";
 const VERSION = "TLSv1.2";
 const COMMON = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", minVersion: VERSION, maxVersion: VERSION } as const;
 
-export const pskServerOptions = (secret: Buffer): TlsOptions => ({
+/** A function is called for each handshake, so that the key can change. */
+export type PskSecret = Buffer | (() => Buffer);
+
+const keyOf = (secret: PskSecret): Buffer => (typeof secret === "function" ? secret() : secret);
+
+export const pskServerOptions = (secret: PskSecret): TlsOptions => ({
   ...COMMON,
-  pskCallback: (_socket, identity) => (identity === IDENTITY ? secret : null),
+  pskCallback: (_socket, identity) => (identity === IDENTITY ? keyOf(secret) : null),
 });
 
-export const pskClientOptions = (secret: Buffer): ConnectionOptions => ({
+export const pskClientOptions = (secret: PskSecret): ConnectionOptions => ({
   ...COMMON,
-  pskCallback: () => ({ psk: secret, identity: IDENTITY }),
+  pskCallback: () => ({ psk: keyOf(secret), identity: IDENTITY }),
   checkServerIdentity: () => undefined, // the server is authenticated by the key, not by a certificate
 });

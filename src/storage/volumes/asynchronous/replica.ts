@@ -8,7 +8,11 @@ import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Failure, type Outcome } from "../../../core/outcome.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { startSocketServer } from "../../../platform/protocols/tcp/listen.ts";
-import { pskClientOptions, pskServerOptions } from "../../../platform/protocols/tcp/tls-psk.ts";
+import {
+  type PskSecret,
+  pskClientOptions,
+  pskServerOptions,
+} from "../../../platform/protocols/tcp/tls-psk.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { withEpoch } from "../synchronous/begin-epoch.ts";
@@ -34,7 +38,7 @@ export interface AsyncReplicaTask extends VolumeIdentity, BtrfsDiskContext {
   readonly listen: ReplicaAddress;
   readonly others: readonly (ReplicaAddress & { readonly name: string })[];
   /** The secret that all sites share. */
-  readonly secret: Buffer;
+  readonly secret: PskSecret;
   readonly everyMs: number;
   readonly peerTimeoutMs: number;
 }

@@ -19,6 +19,7 @@ import { outlastCommand } from "../../../platform/runtime/process.ts";
 import { movePreservedUndoLogs } from "../synchronous/undo-log.ts";
 import type { VolumeHostTask } from "./host-task.ts";
 import { engineDirectoryOnVolume, memberOnVolume, volumeMemberLayout } from "./layout.ts";
+import { volumeSecretObstacle } from "./secret.ts";
 import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from "./peers.ts";
 import { remoteVolumeObserver } from "./observe.ts";
 import { attachVolumeMember, type VolumeEngineOptions } from "./actions.ts";
@@ -79,6 +80,8 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
       stopGraceMs: HOST_STOP_MS,
       // The file's whole text is the volume's secret.
       formatPasswordFile: (usesPassword && replication.formatPasswordFile) || ((password) => password),
+      // If the secret is the database's password too, it cannot change.
+      ...(usesPassword ? {} : { rotatesPassword: true, securingObstacle: volumeSecretObstacle }),
       ...(checks === undefined
         ? {}
         : {

@@ -47,6 +47,8 @@ export interface VolumeHostStatus {
   readonly outsideState?: Failure;
   /** Absent in earlier releases. */
   readonly settings?: VolumeHostSettings;
+  /** Identifies the secret for new connections. Absent in earlier releases, which read it only once. */
+  readonly secretDigest?: string;
 }
 
 /** The status as a volume host sends it. The agent may be of another release, so the released key stays. */

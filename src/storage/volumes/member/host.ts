@@ -32,6 +32,7 @@ import type { HostedApplication, VolumeHostTask } from "./host-task.ts";
 import type { MountedVolume, VolumeHostContext } from "./mode.ts";
 import { nestedMount, strayListener } from "./outside-state.ts";
 import { volumeHostSettings } from "./pending-restart.ts";
+import { readVolumeSecret, secretDigest } from "./secret.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
@@ -65,8 +66,8 @@ export async function startVolumeHost(
   const engineFile = join(memberDirectory, "engine.process");
   await killOrphanedEngine(engineFile, clock, signal);
   await mode.detach(volumeMemberLayout(memberDirectory));
-  const secret = await waitForSecret(task.secretFile, clock, signal);
-  const replica = await mode.serve(task, secret, context);
+  let secret = await waitForSecret(task.secretFile, clock, signal);
+  const replica = await mode.serve(task, () => secret, context);
   const exitReason = Promise.withResolvers<string>();
   const serialize = serialQueue();
   let running: RunningEngine | null = null;
@@ -108,6 +109,7 @@ export async function startVolumeHost(
 
   async function checkOutsideState(): Promise<void> {
     const engine = running;
+    secret = (await readVolumeSecret(task.secretFile)) ?? secret;
     const nested = await nestedMountOf(engine);
     // Queued, so that an engine that is starting or stopping is not taken for a stray one.
     await serialize(async () => {
@@ -215,6 +217,7 @@ export async function startVolumeHost(
         engine,
         acknowledgement,
         settings: volumeHostSettings(task, running !== null),
+        secretDigest: secretDigest(secret),
         ...fileSystemStatus(),
         ...(outsideState !== null && { outsideState }),
       });
@@ -288,11 +291,11 @@ async function killOrphanedEngine(file: string, clock: Clock, signal: AbortSigna
 }
 
 async function waitForSecret(file: string, clock: Clock, signal: AbortSignal): Promise<Buffer> {
-  const text = await pollUntil(
-    () => readText(file),
+  const secret = await pollUntil(
+    () => readVolumeSecret(file),
     (content) => content !== null,
     { clock, intervalMs: POLL_MS, signal },
   );
-  if (text === null) throw signal.reason;
-  return Buffer.from(text.trim());
+  if (secret === null) throw signal.reason;
+  return secret;
 }

@@ -34,7 +34,7 @@ export interface VolumeMode {
     fill: () => Promise<Outcome<ActionProof>>,
     context: VolumeHostContext,
   ): Promise<Outcome<ActionProof>>;
-  serve(task: VolumeHostTask, secret: Buffer, context: VolumeHostContext): Promise<HostedReplica>;
+  serve(task: VolumeHostTask, secret: () => Buffer, context: VolumeHostContext): Promise<HostedReplica>;
 }
 
 /** A running replica, inside the volume host process. */

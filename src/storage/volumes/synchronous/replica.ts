@@ -5,7 +5,11 @@ import { done, type Outcome } from "../../../core/outcome.ts";
 import { serveNbd } from "../../../platform/protocols/nbd/serve.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { startSocketServer } from "../../../platform/protocols/tcp/listen.ts";
-import { pskClientOptions, pskServerOptions } from "../../../platform/protocols/tcp/tls-psk.ts";
+import {
+  type PskSecret,
+  pskClientOptions,
+  pskServerOptions,
+} from "../../../platform/protocols/tcp/tls-psk.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { diskOutcome } from "../../../platform/runtime/files/disk-failure.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
@@ -38,7 +42,7 @@ export interface SyncReplicaTask extends VolumeIdentity {
   readonly listen: ReplicaAddress;
   readonly peer: ReplicaAddress;
   /** The shared secret. If null, anyone who can connect to this replica may write to it. */
-  readonly secret: Buffer | null;
+  readonly secret: PskSecret | null;
   readonly peerTimeoutMs: number;
   readonly clock: Clock;
   readonly log: (event: string) => void;

@@ -23,7 +23,8 @@ import { buildDebianPackage, type ServerLab, testOnServers } from "../test-on-se
 const RELEASED_ETCD = "3.6.16";
 const AGENT_PID = "systemctl show --value --property MainPID outlast-agent";
 const DATABASE_PID = "pgrep -o -x postgres";
-const STATUS = "outlast status -f shop.yaml";
+/** The released cluster runs in clear text, which fails the status unless the plan asks for it. */
+const STATUS = `sed "/^spec:/a\\  certificates: none" shop.yaml >clear-text.yaml && outlast status -f clear-text.yaml`;
 
 async function addReleasedPackage(files: string): Promise<void> {
   await buildDebianPackage(await earlierRelease(THIRD_RELEASE), join(files, "root/released"));
