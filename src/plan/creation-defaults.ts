@@ -6,6 +6,7 @@ import { findPlan } from "./find-plan.ts";
 
 const PATHS = {
   databases: ["spec", "workload", "databases"],
+  ledgerPassword: ["spec", "workload", "ledgerPassword"],
   certificates: ["spec", "certificates"],
 } as const;
 type Key = keyof typeof PATHS;

@@ -372,6 +372,7 @@ export const hasUserDatabases = ({ workload }: Pick<RoutingPlan, "workload">): b
 /** The values, as written in a plan, that are fixed when a workload is created (src/plan/creation-defaults.ts). */
 export const creationValuesOf = ({ workload, certificates }: Plan): Record<string, string> => ({
   databases: workload.databases ?? "ledger",
+  ...(workload.ledgerPassword === "required" ? { ledgerPassword: workload.ledgerPassword } : {}),
   ...(certificates === undefined ? {} : { certificates }),
 });
 

@@ -109,3 +109,8 @@ test("a site with data keeps its token, and its plan must say what the data is",
     refusal("JOIN_TOKEN_INVALID", /omit --join/),
   );
 });
+
+test("a new sample ledger must be named, and gets a password", () => {
+  const { plan } = decide("paris", PLAN.replace("postgresql", "postgresql, databases: ledger"));
+  assert.deepEqual([plan.workload?.databases, plan.workload?.ledgerPassword], [undefined, "required"]);
+});

@@ -2,7 +2,7 @@
 //
 //  An existing workload keeps its values: those of this machine's installed plan, or else those of the running sites.
 import { OutlastError, usageError } from "../../core/outcome.ts";
-import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan, supportsLedgerPassword } from "../../core/plan/plan.ts";
 import { missingProgramUser } from "../../engines/program/program-user.ts";
 import type { RunningSite } from "../../failover/client/find-running-sites.ts";
 import { parseBalancerOnlyPlan } from "../../plan/balancer-only/parse.ts";
@@ -61,9 +61,11 @@ function newValues({ plan, planText, file }: JoiningFacts): CreationValues {
       `${file}: ${creationKeyName("databases")}`,
       "correct the plan, or write 'databases: ledger' to run the sample application",
     );
+  const hasLedgerPassword = hasWorkload(withUserData) && supportsLedgerPassword(withUserData);
+  const values = { ...NEW_WORKLOAD_VALUES, ledgerPassword: hasLedgerPassword ? "required" : undefined };
   const withTls = parseLike(plan, withCreationValues(planText, { certificates }));
-  if (typeof withTls !== "string") return NEW_WORKLOAD_VALUES;
-  if (plan.eastWest !== undefined) return { ...NEW_WORKLOAD_VALUES, certificates: "none" };
+  if (typeof withTls !== "string") return values;
+  if (plan.eastWest !== undefined) return { ...values, certificates: "none" };
   throw usageError(
     `a new workload uses TLS unless the plan says otherwise, but this plan cannot: ${withTls}`,
     `${file}: ${creationKeyName("certificates")}`,

@@ -53,6 +53,7 @@ export interface DesiredInstallOptions {
   readonly dataDirectory: string;
   readonly balancerDirectory: string;
   readonly hasBackups: boolean;
+  readonly backsUpEtcdOverTls?: boolean;
   readonly keepsProofRecords?: boolean;
   readonly hasTunnel?: boolean;
   readonly hasDnf?: boolean;

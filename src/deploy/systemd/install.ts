@@ -107,7 +107,7 @@ export async function installOnThisMachine(
 }
 
 async function install(
-  { plan, planText, newToken, createsToken }: PreparedJoining,
+  { plan, planText, newToken, createsToken, identity }: PreparedJoining,
   target: InstallTarget,
   options: InstallOptions,
   print: (line: string) => void,
@@ -146,6 +146,7 @@ async function install(
     dataDirectory,
     balancerDirectory: installedBalancerDirectory(plan.name),
     hasBackups: hasData && workloadPlan.backup !== undefined, // A witness has no space for restore tests.
+    backsUpEtcdOverTls: workloadPlan?.workload.engine === "etcd" && plan.certificates === "required" && identity?.files == null,
     keepsProofRecords: workloadPlan?.proof !== undefined,
     hasDnf: (await fileSize(dirname(DNF_PROTECTION.path))) !== null,
     hasTunnel: plan.eastWest !== undefined,

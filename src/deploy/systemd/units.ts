@@ -2,6 +2,7 @@
 //
 // A killed agent leaves its database running, and the next agent process takes it over (docs/architecture.md). systemd
 // therefore signals only the agent, and never kills the unit's remaining processes.
+import { certificatePathsIn } from "../../platform/certificates/certificate-directory.ts";
 import { dirname } from "node:path";
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
 import {
@@ -27,6 +28,8 @@ export interface SystemdUnit {
 }
 
 export interface SystemdUnitOptions {
+  /** The workload is an etcd whose certificates come from a join token. */
+  readonly backsUpEtcdOverTls?: boolean;
   readonly workload: string;
   readonly target: InstallTarget;
   readonly program: ServiceCommand;
@@ -63,12 +66,11 @@ export const commandLine = (args: readonly string[]): string => args.map(escapeU
 export const UNIT_HEADER =
   "# Created by 'outlast install' and removed by 'outlast uninstall'. For local settings, use: systemctl edit UNIT";
 
+const environmentDirective = (assignment: string): string =>
+  `Environment=${escapeUnitArgument(assignment).replaceAll("$$", "$")}`;
+
 export const pathDirectives = (nodeDirectory: string | null): string[] =>
-  nodeDirectory === null
-    ? []
-    : [
-        `Environment=${escapeUnitArgument(`PATH=${servicePath(nodeDirectory).join(":")}`).replaceAll("$$", "$")}`,
-      ];
+  nodeDirectory === null ? [] : [environmentDirective(`PATH=${servicePath(nodeDirectory).join(":")}`)];
 
 /**
  * Firewalls that flush all rules when they start. A flush closes a fence and never opens it, but forces the agent to
@@ -243,6 +245,12 @@ export const buildSystemdUnits = (options: SystemdUnitOptions): readonly Systemd
   ...(options.hasTunnel === true ? [tunnelUnit(options)] : []),
 ];
 
+/** The scheduler presents the certificate that the agent has written. */
+function etcdCredentials(dataDirectory: string): string[] {
+  const { authority, certificate, key } = certificatePathsIn(`${dataDirectory}/certificates`);
+  return [`ETCDCTL_CACERT=${authority}`, `ETCDCTL_CERT=${certificate}`, `ETCDCTL_KEY=${key}`].map(environmentDirective);
+}
+
 function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {
   const {
     workload,
@@ -317,6 +325,7 @@ function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {
     hardening: hardening(mountsDisk ? "user" : "yes"),
     directives: [
       `Environment=PGPASSFILE=${INSTALL_PATHS.backupPasswords}`,
+      ...(options.backsUpEtcdOverTls === true ? etcdCredentials(dataDirectory) : []),
       "PrivateTmp=yes",
       "RestartSec=30",
       "# A stop that leaves unarchived WAL or binlog is a failure, even if the scheduler was still starting.",
