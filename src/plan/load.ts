@@ -131,8 +131,8 @@ export async function readPlanText(path: string): Promise<string> {
 }
 
 /**
- * Parses a plan for servers that omits `databases` as `install` does: it has the value of this machine's installed plan of that
- * name. Without one, it holds user databases if `isAssumedNew`, or if it is valid only so.
+ * Parses a plan for servers as `install` does: `databases` and `certificates` default to the values in this machine's installed
+ * plan of that name. Without one, the plan holds user databases if `isAssumedNew`, or if it is valid only so.
  */
 export async function parseAsInstalled(
   text: string,
@@ -140,17 +140,21 @@ export async function parseAsInstalled(
   isAssumedNew: boolean,
 ): Promise<PlanSource> {
   const source = parsePlanSource(text, path);
-  if (source.document === null || source.document.spec.workload.databases !== undefined) return source;
-  if (!source.document.spec.sites.every(({ address, endpoint }) => (address ?? endpoint) !== undefined))
+  const { document } = source;
+  if (document?.spec.sites.every(({ address, endpoint }) => (address ?? endpoint) !== undefined) !== true)
     return source;
-  const installed = statedValues(
-    (await readText(INSTALLED_PLAN_FILE).catch(ifMissingOrForbidden(null))) ?? "",
-  );
-  const hasUserData =
-    installed.name === source.document.metadata.name
-      ? installed.databases === "yours"
-      : isAssumedNew || !("plan" in source.parsed);
-  const completed = hasUserData ? parsePlanSource(text, path, "yours") : source;
+  const installedText = await readText(INSTALLED_PLAN_FILE).catch(ifMissingOrForbidden(null));
+  const installed = installedText === null || installedText === text ? null : statedValues(installedText);
+  const isInstalled = installedText === text || installed?.name === document.metadata.name;
+  const hasUserData = isInstalled
+    ? installed?.databases === "yours"
+    : isAssumedNew || !("plan" in source.parsed);
+  const hasTls = isInstalled && installed?.certificates === "required";
+  if (!hasUserData && !hasTls) return source;
+  const completed = parsePlanSource(text, path, {
+    ...(hasUserData ? { databases: "yours" } : {}),
+    ...(hasTls ? { certificates: "required" } : {}),
+  });
   return "plan" in completed.parsed ? completed : source;
 }
 

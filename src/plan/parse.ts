@@ -24,14 +24,22 @@ export interface PlanSource {
   readonly locate: (path: PlanPath) => KeyPosition;
 }
 
-/** `databases` applies if the plan omits that key. */
-export function parsePlanSource(text: string, fileName: string, databases?: "yours"): PlanSource {
+interface OmittedValues {
+  readonly databases?: "yours";
+  readonly certificates?: "required";
+}
+
+/** `omitted` has the values of keys that the plan does not state. */
+export function parsePlanSource(text: string, fileName: string, omitted: OmittedValues = {}): PlanSource {
   const yaml = readYaml(text, fileName, "a plan", planDocumentSchema, {
     find: findPlan,
     spellings: PLAN_SPELLINGS,
   });
   const { raw, value: document, locate } = yaml;
-  if (document !== null && databases !== undefined) document.spec.workload.databases ??= databases;
+  if (document !== null) {
+    document.spec.workload.databases ??= omitted.databases;
+    document.spec.certificates ??= omitted.certificates;
+  }
   const plan = document === null ? null : toPlan(document);
   const violations = [
     ...(raw === undefined ? [] : nameRules(raw)),

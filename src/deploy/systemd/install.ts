@@ -146,7 +146,8 @@ async function install(
     dataDirectory,
     balancerDirectory: installedBalancerDirectory(plan.name),
     hasBackups: hasData && workloadPlan.backup !== undefined, // A witness has no space for restore tests.
-    backsUpEtcdOverTls: workloadPlan?.workload.engine === "etcd" && plan.certificates === "required" && identity?.files == null,
+    backsUpEtcdOverTls:
+      workloadPlan?.workload.engine === "etcd" && plan.certificates === "required" && identity?.files == null,
     keepsProofRecords: workloadPlan?.proof !== undefined,
     hasDnf: (await fileSize(dirname(DNF_PROTECTION.path))) !== null,
     hasTunnel: plan.eastWest !== undefined,

@@ -248,7 +248,9 @@ export const buildSystemdUnits = (options: SystemdUnitOptions): readonly Systemd
 /** The scheduler presents the certificate that the agent has written. */
 function etcdCredentials(dataDirectory: string): string[] {
   const { authority, certificate, key } = certificatePathsIn(`${dataDirectory}/certificates`);
-  return [`ETCDCTL_CACERT=${authority}`, `ETCDCTL_CERT=${certificate}`, `ETCDCTL_KEY=${key}`].map(environmentDirective);
+  return [`ETCDCTL_CACERT=${authority}`, `ETCDCTL_CERT=${certificate}`, `ETCDCTL_KEY=${key}`].map(
+    environmentDirective,
+  );
 }
 
 function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {

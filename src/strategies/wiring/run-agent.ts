@@ -31,6 +31,8 @@ import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-a
 import { createPlanEngine } from "./engine-drivers.ts";
 import { strategyOf } from "../table.ts";
 import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import { findRunningSites } from "../../failover/client/find-running-sites.ts";
+import { missingJoinToken } from "../../platform/certificates/token-directory.ts";
 import { fetchFailoverHistory } from "../../failover/client/history.ts";
 import { startFailoverRecorder } from "./failover-recorder.ts";
 
@@ -73,8 +75,25 @@ export async function runSiteAgent(
     agent: { hasRunBefore: await holdsMember(options.data) },
   };
   await loadTlsIdentity(plan, tlsOptions, options, clock);
+  if (ownTlsIdentity() === null && !tlsOptions.agent.hasRunBefore)
+    await refuseUnaskedClearText(plan, options, signal);
   await using _tlsReloader = reloadTlsIdentity(plan, tlsOptions, options, { clock, log });
   while ((await runUntilStopped(options, watchedPlan, log, signal, manager)) === "again");
+}
+
+/** A new site runs in clear text only if the plan says so, or if it joins a workload that does. Throws JOIN_TOKEN_MISSING. */
+async function refuseUnaskedClearText(
+  plan: Plan,
+  { site, file, certificates }: AgentSettings,
+  signal: AbortSignal,
+): Promise<void> {
+  if (plan.certificates === "none" || plan.eastWest !== undefined) return;
+  if ((await findRunningSites(plan, site, null, signal)).some(({ kind }) => kind === "clear text")) return;
+  throw missingJoinToken(
+    "a new site needs a join token, unless it joins sites that run in clear text",
+    certificates,
+    `run 'outlast certificates token --create -f ${file}' once, and copy the file join-token to this directory at every site; or write 'certificates: none' in the plan`,
+  );
 }
 
 async function runUntilStopped(

@@ -127,12 +127,13 @@ const currentAccessRules = async (member: MemberFiles, draining: boolean): Promi
         (await readText(postgresqlLayout(member.memberDirectory).hbaFile)) ?? "",
       );
 
-/** Brings pg_hba.conf up to date with the plan's sites and the user's rules, and both files with the TLS stage. Returns whether the engine has to reload them. */
+/** Brings pg_hba.conf up to date with the plan's sites and the user's rules, both files with the TLS stage, and the certificate. Returns whether the engine has to reload them. */
 export const refreshAccessRules = (member: MemberFiles): Promise<boolean> =>
   serialised(async () => {
     const { configFile, hbaFile } = postgresqlLayout(member.memberDirectory);
     const text = await readText(configFile);
     if (text === null) return false;
+    if (member.hasUserDatabases === true) await installSiteCertificate(member.memberDirectory);
     return await writeIfChanged([
       [hbaFile, await currentAccessRules(member, isDraining(text))],
       [

@@ -1,6 +1,7 @@
 // Implements the replication actions for PostgreSQL. Each refuses if it cannot be performed, and returns proof of what
 // it did. The caller (recovery/) decides which action to run, and in which order the synchronous standbys and the store
 // are updated.
+import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
@@ -120,6 +121,8 @@ export function attachReplicatedPostgresql(
   let accessDueMs = Number.NEGATIVE_INFINITY;
   /** The engine has yet to reload its access rules. An earlier agent may have written them and then died. */
   let needsReload = member.hasUserDatabases === true;
+  /** A renewed certificate takes effect at a reload. */
+  let writtenCertificate = ownTlsIdentity()?.certificate;
   let writeFailure: Pick<MemberObservation, "unwritten"> = {};
   const cancelled = watchCancelledCommits(running, member, clock);
   const unblockReplay = watchReplayBlockers(clock, (signal) => running.sql(END_REPLAY_BLOCKERS_SQL, signal));
@@ -129,9 +132,11 @@ export function attachReplicatedPostgresql(
         // Without user rules, the file changes only with the plan, which requires a new agent.
         accessDueMs =
           member.hasUserDatabases === true ? clock.nowMs() + ACCESS_REFRESH_MS : Number.POSITIVE_INFINITY;
+        const certificate = ownTlsIdentity()?.certificate;
         const refreshed = await orDiskFailure(refreshAccessRules(member));
         if (refreshed.kind === "done") {
-          needsReload ||= refreshed.value;
+          needsReload ||= refreshed.value || certificate !== writtenCertificate;
+          writtenCertificate = certificate;
           writeFailure = {};
         } else {
           writeFailure = {
