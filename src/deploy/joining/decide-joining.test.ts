@@ -114,3 +114,12 @@ test("a new sample ledger must be named, and gets a password", () => {
   const { plan } = decide("paris", PLAN.replace("postgresql", "postgresql, databases: ledger"));
   assert.deepEqual([plan.workload?.databases, plan.workload?.ledgerPassword], [undefined, "required"]);
 });
+
+test("a plan cannot turn off an installed workload's TLS, or turn its databases into the ledger", () => {
+  const facts = { installedPlanText: decide("paris", WITH_BACKUP).planText, hasCredentials: true };
+  for (const text of [
+    `${PLAN}  certificates: none\n`,
+    PLAN.replace("postgresql", "postgresql, databases: ledger"),
+  ])
+    assert.throws(() => decide("paris", text, facts), refusal("USAGE", /remove the key/));
+});

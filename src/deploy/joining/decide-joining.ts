@@ -93,6 +93,22 @@ function existingValues(facts: JoiningFacts): CreationValues | null {
   return hasCredentials ? { certificates: "required" } : {};
 }
 
+function refuseContradiction({ planText, file }: JoiningFacts, existing: CreationValues): void {
+  const { databases, certificates } = statedValues(planText);
+  const key =
+    databases !== undefined && databases !== (existing.databases ?? databases)
+      ? "databases"
+      : certificates === "none" && existing.certificates === "required"
+        ? "certificates"
+        : null;
+  if (key !== null)
+    throw usageError(
+      `the workload has '${key}: ${existing[key]}', which cannot be changed`,
+      `${file}: ${creationKeyName(key)}`,
+      "remove the key, or write that value",
+    );
+}
+
 function refuseWrongCredentials(facts: JoiningFacts): void {
   const { plan, runningSites, hasCredentials, replacesToken, tokenSource } = facts;
   if (runningSites.some(({ kind }) => kind === "tls")) return;
@@ -129,6 +145,7 @@ export function decideJoining(facts: JoiningFacts): Joining {
   const { target, hasCredentials, runningSites } = facts;
   refuseWrongCredentials(facts);
   const existing = existingValues(facts);
+  if (existing !== null) refuseContradiction(facts, existing);
   const planText = withCreationValues(facts.planText, existing ?? newValues(facts));
   const parsed = parseLike(facts.plan, planText);
   if (typeof parsed === "string")

@@ -23,7 +23,11 @@ import {
 import { holderOf } from "../../platform/certificates/load-identity.ts";
 import { identityFromToken } from "../../platform/certificates/read-credentials.ts";
 import type { TlsIdentity } from "../../platform/certificates/tls-identity.ts";
-import { missingJoinToken, writeJoinToken } from "../../platform/certificates/token-directory.ts";
+import {
+  missingJoinToken,
+  retireJoinToken,
+  writeJoinToken,
+} from "../../platform/certificates/token-directory.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
 import { INSTALL_PATHS, type InstallTarget } from "../systemd/layout.ts";
@@ -128,8 +132,11 @@ export async function storeJoinToken(
   newToken: string | null,
   account: string | null,
 ): Promise<void> {
-  if (newToken !== null) await writeJoinToken(directory, newToken);
   const file = join(directory, JOIN_TOKEN_FILE);
+  if (newToken !== null) {
+    if ((await readText(file)) !== null) await retireJoinToken(directory, new Date(clock.wall()));
+    await writeJoinToken(directory, newToken);
+  }
   const ids = account === null || (await readText(file)) === null ? null : await accountIds(account);
   if (ids !== null) for (const path of [directory, file]) await chown(path, ids.user, ids.group);
 }

@@ -40,7 +40,7 @@ export function describeUninstallStep(removal: UninstallStep): string {
     case "tree":
       return `remove ${removal.path}${removal.isKeptWithSpool ? ", unless the backup scheduler leaves unarchived WAL or binlog" : ""}`;
     case "token":
-      return `give ${removal.path} to root`;
+      return `rename ${removal.path} to join-token.until-TIME`;
     case "leave":
       return "remove this site from the cluster membership";
     case "data":

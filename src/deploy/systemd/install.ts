@@ -39,6 +39,7 @@ import {
   directoryHasContent,
   inspectMachine,
   saveInstallRecord,
+  setFileAccess,
   accountIds,
   accountNameForUid,
   loadInstallRecord,
@@ -194,6 +195,10 @@ async function install(
     await applyChanges(changes, machine.services !== null);
     await storeJoinToken(CERTIFICATES_DIRECTORY, null, desired.account); // The account may be new.
   }
+  // A file whose text is unchanged may still have the permissions for another user.
+  for (const file of desired.files)
+    if (file.reader !== undefined && machine.record?.files[file.path] !== undefined)
+      await setFileAccess(file);
   if (machine.services !== null) {
     // The tunnel starts first, so that its failure is reported as its own.
     const names = desired.units.map(({ name }) => name);

@@ -9,7 +9,7 @@ import type { InstallChange, MachineState, DirectoryState } from "./changes.ts";
 import { INSTALL_PATHS } from "./layout.ts";
 import { type InstallRecord, parseInstallRecord, formatInstallRecord } from "./install-record.ts";
 import { readServiceStates } from "./systemctl.ts";
-import type { DesiredInstall } from "./desired-state.ts";
+import type { DesiredFile, DesiredInstall } from "./desired-state.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 
 const READABLE = 0o644;
@@ -79,6 +79,13 @@ export async function inspectMachine(desired: DesiredInstall): Promise<MachineSt
   };
 }
 
+const fileMode = ({ reader }: DesiredFile): number => (reader === undefined ? READABLE : GROUP_READABLE);
+
+export async function setFileAccess(file: DesiredFile): Promise<void> {
+  if (file.reader !== undefined) await chown(file.path, 0, (await accountIds(file.reader))?.group ?? 0);
+  await chmod(file.path, fileMode(file));
+}
+
 /** Applies any change except those to services. */
 export async function applyInstallChange(change: InstallChange): Promise<void> {
   switch (change.action) {
@@ -114,13 +121,10 @@ export async function applyInstallChange(change: InstallChange): Promise<void> {
       return;
     }
     case "file": {
-      const { path, text, reader } = change.file;
-      const mode = reader === undefined ? READABLE : GROUP_READABLE;
+      const { path, text } = change.file;
       await mkdir(dirname(path), { recursive: true });
-      await writeFileAtomic(path, text, mode);
-      if (reader !== undefined) await chown(path, 0, (await accountIds(reader))?.group ?? 0);
-      await chmod(path, mode);
-      return;
+      await writeFileAtomic(path, text, fileMode(change.file));
+      return await setFileAccess(change.file);
     }
     case "enable":
     case "start":

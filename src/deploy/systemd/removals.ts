@@ -29,7 +29,7 @@ export interface InstalledState {
 export type UninstallStep =
   | { readonly action: "stop"; readonly service: string }
   | { readonly action: "file" | "data"; readonly path: string }
-  /** Gives a site's join token to root. It is never deleted, because it may be the only key to the backups. */
+  /** Takes a site's join token out of use, without deleting it. */
   | { readonly action: "token"; readonly path: string }
   /** A "tree" holds downloads, the last route, the backup scheduler's work directory or the tunnel's state. */
   | { readonly action: "tree"; readonly path: string; readonly isKeptWithSpool?: true }
@@ -130,7 +130,7 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
       ...(keepsData && account !== null ? [`the user ${account} is kept, because it owns the data`] : []),
       ...(keepsToken
         ? [
-            `${token} is kept, because it opens the backups and admits a site: delete it if this machine is not to rejoin and you have another copy`,
+            `the join token is kept in ${CERTIFICATES_DIRECTORY}, because it opens the backups and admits a site: delete it if this machine is not to rejoin and you have another copy`,
           ]
         : []),
       ...remainingSlotWarnings(record, installed.files[INSTALL_PATHS.plan]),

@@ -1,5 +1,5 @@
 // Removes what an installation created on this machine, and nothing else.
-import { chown } from "node:fs/promises";
+import { retireJoinToken } from "../../platform/certificates/token-directory.ts";
 import { loadRoutingPlan } from "../../plan/load.ts";
 import { JOIN_TOKEN_FILE } from "../../platform/certificates/join-token.ts";
 import { loadTlsIdentity } from "../../platform/certificates/load-identity.ts";
@@ -187,9 +187,7 @@ async function performRemoval(
     case "tree":
       return await removeTree(removal.path);
     case "token":
-      // Root takes it, so that the services' user can be removed.
-      for (const path of [CERTIFICATES_DIRECTORY, removal.path]) await chown(path, 0, 0);
-      return;
+      return await retireJoinToken(CERTIFICATES_DIRECTORY, new Date(systemClock.wall()));
     case "leave":
       return print(await leaveEtcdCluster(target.name, removal.cluster, interruptSignal()));
     case "data": {

@@ -112,8 +112,10 @@ export function etcdLaunch(
   if (identity?.files === null) throw new RangeError("etcd needs its certificate in files");
   if (identity !== null) argv.push(...tlsArguments(identity.files));
   const isStore = plan.workload.engine !== "etcd";
-  if (isStore && identity?.isFromToken === true)
-    argv.push(...["client", "peer"].map((side) => `--${side}-cert-allowed-hostname=${STORE_ACCESS_NAME}`));
+  // An etcd workload has clients other than the sites.
+  const sitesOnly = isStore ? ["client", "peer"] : ["peer"];
+  if (identity?.isFromToken === true)
+    argv.push(...sitesOnly.map((side) => `--${side}-cert-allowed-hostname=${STORE_ACCESS_NAME}`));
   if (isStore) argv.push(`--backend-batch-interval=${STORE_BATCH_INTERVAL}`);
   if (member.unsafeNoFsync === true) argv.push("--unsafe-no-fsync=true");
   return {

@@ -16,7 +16,7 @@ import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 
 const TIMEOUT_MS = 3_000;
 
-const answerSchema = z.object({ creationValues: agentStatusSchema.shape.creationValues });
+const answerSchema = agentStatusSchema.pick({ creationValues: true });
 
 export type RunningSite = { readonly site: string } & (
   | ({ readonly kind: "tls" | "clear text" } & z.output<typeof answerSchema>)
@@ -45,8 +45,9 @@ async function askSite(
       dialSocket(address, port, { rejectUnauthorized: false }, null, timeout),
     ).then((socket) => (socket as TLSSocket).on("error", () => undefined).destroy(), requestErrorMessage),
   ]);
-  if (typeof encrypted !== "string") return { site, kind: "tls", ...encrypted };
+  // A site that has been given the token answers both until 'outlast secure' has run.
   if (typeof clear !== "string") return { site, kind: "clear text", ...clear };
+  if (typeof encrypted !== "string") return { site, kind: "tls", ...encrypted };
   return typeof handshake === "string" ? null : { site, kind: "closed", reason: encrypted };
 }
 

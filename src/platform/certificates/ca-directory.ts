@@ -1,4 +1,4 @@
-// Manages the directory of a certificate authority (CA), which is never kept at a site. It holds the CA's key, its CRL,
+// Manages the directory of a certificate authority (CA). It holds the CA's key, its CRL,
 // and a copy of every issued certificate. A renewed certificate stays valid until it expires, so revoking a name needs
 // all of them.
 //

@@ -81,8 +81,7 @@ export async function ensureCertificates(
     users.length > 0 &&
     (await readCa(options.caDirectory)) === null &&
     (await siteCaCertificate(options)) !== null;
-  const ensured =
-    usesExternalCa || options.tokenCa !== undefined ? [] : await ensurePlanCertificates(options);
+  const ensured = usesExternalCa ? [] : await ensurePlanCertificates(options);
   if (users.length > 0) ensured.push(...(await ensureUserCertificates(options, users)));
   await distributeTrustFiles(options);
   return ensured;
@@ -95,7 +94,9 @@ async function ensurePlanCertificates(options: EnsureCertificatesOptions): Promi
     options.withSharedCertificate === true ||
     "pems" in sharedCertificate ||
     sharedCertificate.failure.code === "CERTIFICATE_EXPIRED";
-  const holders = certificateHolders(plan).filter((holder) => holder !== ANONYMOUS_OPERATORS || wantsShared);
+  const holders = certificateHolders(plan).filter((holder) =>
+    holder === ANONYMOUS_OPERATORS ? wantsShared : options.tokenCa === undefined,
+  );
   const authority = await ensureCa(options, "sites", holders);
   await addToCrl(caDirectory, authority, [], now);
   return await ensureHolderCertificate(options, authority, caDirectory, authority.certificate, holders);

@@ -1,11 +1,12 @@
 // Manages a certificates directory that has a join token: stores the token, hands out tokens for other machines, and lets
 // the commands for users and revocation use the token's CA.
+import { chown, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import type { RoutingPlan } from "../../core/plan/plan.ts";
-import { makeDirectory, OWNER_ONLY, writeFileAtomic } from "../runtime/files/files.ts";
+import { makeDirectory, OWNER_ONLY, readBytes, writeFileAtomic } from "../runtime/files/files.ts";
 import { readCa, recordIssuedCertificate, writeCa } from "./ca-directory.ts";
-import { hasCertificateFiles, OWNER_ONLY_DIRECTORY } from "./certificate-directory.ts";
+import { CRL_FILES, hasCertificateFiles, OWNER_ONLY_DIRECTORY } from "./certificate-directory.ts";
 import type { CertificateDirectories } from "./distribute-trust.ts";
 import { certificateHolders } from "./holders.ts";
 import { formatJoinToken, JOIN_TOKEN_FILE, readJoinToken } from "./join-token.ts";
@@ -14,6 +15,16 @@ import { gatewayToken, tokenAuthority } from "./token-certificates.ts";
 
 export const missingJoinToken = (what: string, where: string, next: string): OutlastError =>
   definiteError("JOIN_TOKEN_MISSING", 2, what, where, next);
+
+/** Takes a site's token out of use, and gives it to root. It is never deleted, because it may be the only key to backups. */
+export async function retireJoinToken(directory: string, now: Date): Promise<void> {
+  const retired = join(
+    directory,
+    `${JOIN_TOKEN_FILE}.until-${now.toISOString().replaceAll(/[-:]|\..*/g, "")}`,
+  );
+  await rename(join(directory, JOIN_TOKEN_FILE), retired);
+  for (const path of [directory, retired]) await chown(path, 0, 0);
+}
 
 export async function writeJoinToken(directory: string, text: string): Promise<void> {
   await makeDirectory(dirname(directory)); // Its other files are for everybody.
@@ -35,6 +46,10 @@ export async function withTokenCa(directories: CertificateDirectories): Promise<
   if (token?.kind !== "site" || (await hasOwnCertificates(plan, directory))) return directories;
   const authority = await tokenAuthority(token);
   if ((await readCa(caDirectory))?.key !== authority.key) await writeCa(caDirectory, authority);
+  // The installed list may come from another site, and a new one must keep its entries.
+  const installedCrl = await readBytes(join(directory, CRL_FILES.sites));
+  if (installedCrl !== null)
+    await writeFileAtomic(join(caDirectory, CRL_FILES.sites), installedCrl, OWNER_ONLY);
   return { ...directories, tokenCa: authority.certificate };
 }
 

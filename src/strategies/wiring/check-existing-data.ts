@@ -4,7 +4,8 @@
 import { join } from "node:path";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { definiteError } from "../../core/outcome.ts";
-import type { Plan } from "../../core/plan/plan.ts";
+import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
+import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
 import { engineFacts } from "../../engines/table.ts";
 import { formatSize } from "../../core/text/units.ts";
 import { readExistingReplica } from "../../storage/volumes/member/existing-replica.ts";
@@ -19,6 +20,15 @@ export const holdsMember = async (dataDirectory: string): Promise<boolean> =>
 /** `dataDirectory` is the agent's directory. Throws DATA_OF_ANOTHER_KIND or VOLUME_OF_ANOTHER (exit 4). */
 export async function checkExistingData(plan: Plan, dataDirectory: string): Promise<void> {
   const memberDirectory = join(dataDirectory, "member");
+  // The ledger's access rules would replace the user's.
+  if (!hasUserDatabases(plan) && (await readAdoptionRecord(memberDirectory)) !== null)
+    throw definiteError(
+      "DATA_OF_ANOTHER_KIND",
+      4,
+      "the directory holds an adopted server, but the plan would run the sample ledger",
+      memberDirectory,
+      "write 'databases: yours' in spec.workload; nothing was changed",
+    );
   const existingReplica = await readExistingReplica(memberDirectory);
   const plannedVolume = plan.strategy.kind === "volume-replication" ? plan.strategy.volume : null;
   const mismatchError = (code: ErrorCode, what: string, originalSetting: string) =>

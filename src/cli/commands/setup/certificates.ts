@@ -10,11 +10,7 @@ import { definiteError, orThrow } from "../../../core/outcome.ts";
 import { USER_ROLES, type UserRole } from "../../../core/access-control.ts";
 import { addTlsPeerUrls } from "../../../engines/etcd/cluster/enable-tls.ts";
 import { newJoinToken, readJoinToken } from "../../../platform/certificates/join-token.ts";
-import {
-  tokenForMachine,
-  withTokenCa,
-  writeJoinToken,
-} from "../../../platform/certificates/token-directory.ts";
+import { tokenForMachine, withTokenCa } from "../../../platform/certificates/token-directory.ts";
 import {
   checkRoutingPlan,
   loadAddressedPlan,
@@ -34,6 +30,9 @@ import {
   revokeAndReport,
   ROLES_HELP,
 } from "../../../platform/certificates/report-changes.ts";
+import { storeJoinToken } from "../../../deploy/joining/prepare-joining.ts";
+import { loadInstallRecord } from "../../../deploy/systemd/machine.ts";
+import { CERTIFICATES_DIRECTORY } from "../../../platform/runtime/directories.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
@@ -88,8 +87,11 @@ async function token(
 ): Promise<void> {
   const { file, certificates: directory, region, create } = options;
   const plan = await (region === undefined ? checkRoutingPlan(file) : loadAddressedRoutingPlan(file));
-  if (create === true && (await readJoinToken(directory, plan.name)) === null)
-    await reportFileErrors(directory, writeJoinToken(directory, newJoinToken(plan.name)));
+  if (create === true && (await readJoinToken(directory, plan.name)) === null) {
+    const account =
+      directory === CERTIFICATES_DIRECTORY ? ((await loadInstallRecord())?.runsAs ?? null) : null;
+    await reportFileErrors(directory, storeJoinToken(directory, newJoinToken(plan.name), account));
+  }
   const directories = { plan, directory, caDirectory: join(directory, "authority") };
   printLine((await reportFileErrors(directory, tokenForMachine(directories, region))).trim());
 }
@@ -112,7 +114,8 @@ async function issue(options: IssueOptions): Promise<void> {
       : issueForUser(user, roles, issueOptions);
   const issuance = from === undefined ? issueFromOwnCa() : importCertificates(plan, from, directory, now());
   printIssued(plan, directory, await reportFileErrors(directory, issuance));
-  if (directories.tokenCa !== undefined && (user ?? from) === undefined) printLine(RENEWED_AUTOMATICALLY);
+  if (directories.tokenCa !== undefined && (user ?? from ?? options.people) === undefined)
+    printLine(RENEWED_AUTOMATICALLY);
 }
 
 async function revoke(name: string, options: Options): Promise<void> {
@@ -206,7 +209,7 @@ export function build(): Command {
     )
     .option(
       "--people",
-      "also issue the anonymous administrator certificate 'people', which can open the store",
+      "also issue the anonymous administrator certificate 'people', for example for clients of etcd",
     )
     .option("--user <name>", "issue a certificate to this user; requires --roles")
     .option("--roles <roles>", `the user's roles, separated by commas: ${ROLES_HELP}`, parseRoles)

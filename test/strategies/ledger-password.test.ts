@@ -3,10 +3,13 @@ import { mkdir, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import type { Plan } from "../../core/plan/plan.ts";
-import { loadPlan } from "../../plan/load.ts";
-import { removeTree } from "../../platform/runtime/files/files.ts";
-import { ledgerPasswordProblems, withSiteLedgerPassword } from "./ledger-password.ts";
+import type { Plan } from "../../src/core/plan/plan.ts";
+import { loadPlan } from "../../src/plan/load.ts";
+import { removeTree } from "../../src/platform/runtime/files/files.ts";
+import {
+  ledgerPasswordProblems,
+  withSiteLedgerPassword,
+} from "../../src/strategies/wiring/ledger-password.ts";
 
 const root = await mkdtemp(join(tmpdir(), "outlast-ledger-mode-"));
 after(() => removeTree(root));
