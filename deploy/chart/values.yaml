@@ -68,7 +68,7 @@ storage: ""
 # The storage class of that volume. If empty, the cluster's default.
 storageClass: ""
 
-# A Secret in the operator's namespace with its user certificate.
+# A Secret in the operator's namespace with its user certificate, for plans that use certificate files.
 certificatesSecret: ""
 
 # Extra arguments for 'outlast operator'.

@@ -150,7 +150,7 @@ function operatorPods(): readonly DescribedPod[] {
     {
       title: "Gateway",
       where: "In the site namespace.",
-      workload: buildGateways({ ...tunnelled, endpointAddress: "192.0.2.1" }),
+      workload: buildGateways({ ...tunnelled, endpointAddress: "192.0.2.1", hasJoinToken: true }),
       reasons: {
         prepare: PREPARE,
         tunnel: TUNNEL,

@@ -27,12 +27,15 @@ const APPLIED: ConditionReasons = {
     ["Runs", "The pod is ready and uses the current plan"],
     ["RunsAsBefore", "The pod uses an earlier plan or image, until it is restarted"],
     ["PlanRefused AddressMissing", "The plan is invalid"],
-    [
-      "ControlPortOpen",
-      "A plan without a workload has a public address, but neither certificates nor source ranges",
-    ],
+    ["ControlPortOpen", "A plan without a workload has a public address, but neither TLS nor source ranges"],
     ["NotPermitted", "The plan needs an administrator's permission"],
     ["SecretMissing", "A Secret, or one of its keys, is missing from the plan's namespace"],
+    [
+      "JoinTokenInvalid",
+      "The join token is incomplete, is a gateway's, belongs to another workload, or is not the one with which this site was created",
+    ],
+    ["NoBackupInPlan", "A new plan with user data has no `spec.backup`"],
+    ["ProgramUserMissing", "A new plan does not name the user of its program"],
     [
       "ServiceAccountMissing",
       "The plan's `serviceAccountName` does not exist in the namespace of the site's pod",
@@ -78,12 +81,23 @@ const PERMITTED: ConditionReasons = {
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
     [
       "DuplicatePlan",
-      "Without a workload or certificates: an older plan in another namespace has the same name, host name and a site address",
+      "Without a workload or TLS: an older plan in another namespace has the same name, host name and a site address",
     ],
     [
       "RecheckFailed",
       "This version of the plan was permitted, but the API server fails or refuses a request of the check",
     ],
+  ],
+};
+
+const SAFE_DEFAULTS: ConditionReasons = {
+  title: "SafeDefaults",
+  introduction:
+    "Whether an applied plan has what a new one must have. It counts for the exit code of `kubectl outlast status`.",
+  rows: [
+    ["SafeDefaults", "Nothing is missing"],
+    ["TlsMissing", "A plan from release 0.1.0 runs without TLS, and does not say `certificates: none`"],
+    ["NoBackupInPlan", "A plan with user data has no `spec.backup`"],
   ],
 };
 
@@ -486,6 +500,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   READY,
   APPLIED,
   PERMITTED,
+  SAFE_DEFAULTS,
   OBSERVED,
   HEALTHY,
   CONNECTED,

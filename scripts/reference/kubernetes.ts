@@ -74,8 +74,8 @@ function secrets(): string[] {
       [
         [
           code(names.certificates),
-          "`certificates: required`",
-          "The site's [certificate files](../how-to/security.md#certificate-files). With a user CA, switchover and failover requests also need `user.crt` and `user.key` of a user with the role `operate`, and `accept-loss` to declare sites lost or accept data loss",
+          "Every plan without `certificates: none`",
+          "`join-token`, the same in every cluster. Or, with `certificates: required`, the site's [certificate files](../how-to/security.md#certificate-files). With a user CA, switchover and failover requests also need `user.crt` and `user.key` of a user with the role `operate`, and `accept-loss` to declare sites lost or accept data loss",
         ],
         [
           code(names.backup),
@@ -123,6 +123,11 @@ const annotations = (): string[] => [
         code(OPERATOR_ANNOTATIONS.storageClass),
         "Its storage class, which cannot change",
         "The operator's `--storage-class`",
+      ],
+      [
+        code(OPERATOR_ANNOTATIONS.defaults),
+        "`0.1.0`, so that a cluster without a site [joins a workload of that release](../how-to/kubernetes.md#plans-from-release-010)",
+        "The defaults of a new plan",
       ],
       [code(OPERATOR_ANNOTATIONS.externalDns), "`delegation` or `answers`", "No `DNSEndpoint`"],
       [code(OPENSHIFT_ANNOTATION), "`prepared`, to run on [OpenShift](#openshift)", "OpenShift is refused"],

@@ -38,6 +38,10 @@ export const PLAN_NAMESPACE_ROLE = `${FIELD_MANAGER}-plans`;
 const RBAC_REFUSAL =
   /"system:serviceaccount:(?<account>[^"]+)" cannot \w+ resource "(?<resource>[^"]+)"(?:.* in the namespace "(?<namespace>[^"]+)")?/;
 
+/** Returns "NAMESPACE:NAME" of the service account that RBAC has refused, or null for any other error. */
+export const refusedAccount = ({ body }: KubernetesStatusResponse): string | null =>
+  RBAC_REFUSAL.exec(statusSchema.safeParse(body).data?.message ?? "")?.groups?.["account"] ?? null;
+
 function forbiddenRemedy(serverMessage: string): string {
   if (/ValidatingAdmissionPolicy 'outlast-/.test(serverMessage))
     return "An administrator must give the policy the operator's image: apply deploy/admission-policy.yaml with it, or upgrade the chart";

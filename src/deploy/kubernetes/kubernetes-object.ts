@@ -80,6 +80,10 @@ export const OPERATOR_ANNOTATIONS = {
   /** On the claim of a site with a tunnel: the overlay network and address to which its data is bound. */
   overlayNetwork: "outlast.dev/overlay-network",
   overlayAddress: "outlast.dev/overlay-address",
+  /** On a site's claim and StatefulSet, or on a plan that joins a workload: whose defaults apply (plan-defaults.ts). */
+  defaults: "outlast.dev/defaults",
+  /** On a site's claim, and its gateways' Secret: identifies the join token to which it is bound. */
+  joinToken: "outlast.dev/join-token",
   /** On a plan: the size and storage class of its volume in this cluster. */
   storage: "outlast.dev/storage",
   storageClass: "outlast.dev/storage-class",

@@ -1,26 +1,19 @@
 // Connects the operator to its API server and to the agents and DNS servers of each plan, and runs it.
-import { join } from "node:path";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { querySites } from "../../failover/client/query-sites.ts";
 import { fetchTunnelStatus } from "../../network/east-west/tunnel-client.ts";
-import { readHolderCrls, readTlsIdentity } from "../../platform/certificates/certificate-directory.ts";
-import { ANONYMOUS_OPERATORS } from "../../platform/certificates/holders.ts";
 import type { CertificatesOption } from "../../platform/certificates/load-identity.ts";
-import {
-  installCrls,
-  type TlsIdentity,
-  withClientIdentity,
-} from "../../platform/certificates/tls-identity.ts";
+import { withClientIdentity } from "../../platform/certificates/tls-identity.ts";
 import { probeHalfOpen } from "../../platform/protocols/tcp/half-open-probe.ts";
 import { probeConnection } from "../../platform/protocols/tcp/port-probe.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
-import { listDirectory } from "../../platform/runtime/files/files.ts";
 import { logStarted, startLog } from "../../platform/runtime/log.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { type ApiServerAccess, connectToApiServer } from "./api-access.ts";
 import { fetchApplicationProbes, fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
+import { planIdentity } from "./operator-identity.ts";
 import { runOperator } from "./operator.ts";
 import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import { queryClockOffsets } from "./site/drains/clock-offsets.ts";
@@ -41,15 +34,6 @@ export interface OperatorProcessOptions extends CertificatesOption, ApiServerAcc
 
 const STATUS_TIMEOUT_MS = 2_000;
 
-/** A workload may have its own CA, whose files are then in a subdirectory named after the plan. */
-async function identityFor(plan: RoutingPlan, directory: string): Promise<TlsIdentity | null> {
-  if (plan.certificates !== "required") return null;
-  const planDirectory = join(directory, plan.name);
-  const certificateDirectory = (await listDirectory(planDirectory)).length > 0 ? planDirectory : directory;
-  installCrls(await readHolderCrls(certificateDirectory, ANONYMOUS_OPERATORS));
-  return await readTlsIdentity(certificateDirectory, ANONYMOUS_OPERATORS, new Date(clock.wall()));
-}
-
 async function queryTunnel(address: string, signal: AbortSignal): Promise<TunnelReading> {
   const status = await withTimeout(STATUS_TIMEOUT_MS, signal, (requestSignal) =>
     fetchTunnelStatus({ address }, requestSignal),
@@ -65,8 +49,9 @@ export async function runOperatorProcess(
 
   const log = startLog("operator", site ?? "cluster");
   const api = await connectToApiServer(options);
+  const identityFor = (plan: RoutingPlan) => planIdentity(plan, options.certificates, new Date(clock.wall()));
   const queryAgents = async (plan: Plan, requestSignal: AbortSignal) => {
-    const identity = await identityFor(plan, options.certificates);
+    const identity = await identityFor(plan);
     return await withClientIdentity(identity, () =>
       querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal: requestSignal }),
     );
@@ -74,7 +59,7 @@ export async function runOperatorProcess(
   /** An unreadable certificate is returned as an error message, like a missing response. */
   const asPlan = async <T>(plan: RoutingPlan, action: () => Promise<T>): Promise<T | string> => {
     try {
-      return await withClientIdentity(await identityFor(plan, options.certificates), action);
+      return await withClientIdentity(await identityFor(plan), action);
     } catch (cause) {
       return errorMessage(cause);
     }

@@ -10,6 +10,7 @@ import { apiBackoffMs, startInformer, objectKey } from "./informer.ts";
 import type { KubernetesObject } from "./kubernetes-object.ts";
 import { nodesByAddress } from "./nodes.ts";
 import { evictPlanResource, parsePlanResource } from "./plan-cache.ts";
+import { resolveDefaults } from "./plan-defaults.ts";
 import { CRD_GROUP } from "./manifests/crd.ts";
 import { type TrafficController, startTrafficController } from "./traffic/traffic-controller.ts";
 import type { QueryRoutedNames } from "./traffic/dns-publisher.ts";
@@ -145,10 +146,17 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
   });
   const nodes = nodesByAddress(api, clock);
   const checkPermission = refusingDuplicates(permissionCheck(api, clock, options), () =>
-    plans.objects.values(),
+    [...plans.objects.values()].map(withDefaults),
   );
+  const objectsIn = (name: string) => (name === siteNamespace ? siteObjects : ownObjects);
+  /** While the defaults are unknown, nothing is applied (begin-turn.ts), and the plan is read as it was written. */
+  function withDefaults(resource: KubernetesObject): KubernetesObject {
+    const resolved = resolveDefaults({ objectsIn, siteNamespace }, resource);
+    return "reason" in resolved ? resource : resolved.resource;
+  }
   await using trafficController = startTrafficController({
     ...options,
+    withDefaults,
     permitted: checkPermission,
     plans,
     nodes,
@@ -166,7 +174,7 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
   await using budgets = startBudgetOpener(options);
   const cluster: ReconcileContext = {
     ...options,
-    objectsIn: (name) => (name === siteNamespace ? siteObjects : ownObjects),
+    objectsIn,
     nodes,
     checkPermission,
     trafficConditions: trafficController.conditions,
@@ -177,6 +185,7 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
   await using _requests = startRequestController({
     ...options,
     plans,
+    withDefaults,
     checkPermission,
     async queryWorkload(resource, requestSignal) {
       const parsed = parsePlanResource(resource);
@@ -228,6 +237,7 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
     Promise.all([ownObjects.firstListSettled, siteObjects.firstListSettled]),
     whenAborted(signal),
   ]);
+  traffic.plansChanged(); // Their defaults are known now.
   while (!signal.aborted) {
     for (const [key, state] of states)
       if (running.size < CONCURRENCY && !state.isRunning && state.dueMs <= clock.nowMs()) begin(key, state);

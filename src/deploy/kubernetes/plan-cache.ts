@@ -4,6 +4,7 @@ import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { parsePlan } from "../../plan/parse.ts";
 import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
 import { parseBalancerResource } from "./balancer-only/parse-resource.ts";
+import { usesCurrentDefaults } from "./plan-defaults.ts";
 import { appliedPlan } from "./site/objects.ts";
 import type { KubernetesObject } from "./kubernetes-object.ts";
 
@@ -11,14 +12,15 @@ import type { KubernetesObject } from "./kubernetes-object.ts";
 const caches: Map<string, unknown>[] = [];
 
 function cachedByGeneration<T>(parse: (resource: KubernetesObject) => T): (resource: KubernetesObject) => T {
-  const cache = new Map<string, { readonly generation: number; readonly parsed: T }>();
+  const cache = new Map<string, { readonly version: string; readonly parsed: T }>();
   caches.push(cache);
   return (resource) => {
     const { uid, generation } = resource.metadata;
     const cached = uid === undefined ? undefined : cache.get(uid);
-    if (cached !== undefined && cached.generation === generation) return cached.parsed;
+    const version = `${generation} ${usesCurrentDefaults(resource)}`;
+    if (cached?.version === version) return cached.parsed;
     const parsed = parse(resource);
-    if (uid !== undefined && generation !== undefined) cache.set(uid, { generation, parsed });
+    if (uid !== undefined && generation !== undefined) cache.set(uid, { version, parsed });
     return parsed;
   };
 }

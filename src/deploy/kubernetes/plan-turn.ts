@@ -9,6 +9,7 @@ import type { KubernetesClient } from "./api-client.ts";
 import type { ConditionState, KubernetesObject } from "./kubernetes-object.ts";
 import type { NodesByAddress } from "./nodes.ts";
 import type { ObjectWriter, WriteMemory } from "./object-writer.ts";
+import type { IdentityMemory } from "./operator-identity.ts";
 import type { BudgetOpener } from "./site/drains/budget-opener.ts";
 import type { ClockOffset } from "./site/drains/turns.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
@@ -61,7 +62,7 @@ export interface ReconcileContext {
   readonly queryTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }
 
-export interface PlanMemory {
+export interface PlanMemory extends IdentityMemory {
   readonly writes: WriteMemory;
   /** How the operator reaches the sites of a plan with a tunnel, as of the last turn. */
   connector: Connector;

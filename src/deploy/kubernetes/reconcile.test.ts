@@ -24,7 +24,7 @@ test("a turn whose cache lacks the previous status keeps its times, but still re
       api,
       clock: { wall: () => now },
       checkPermission: async () => ({ status: "True", reason: "Permitted", message: "" }),
-      objectsIn: () => ({ workloads: new Map() }),
+      objectsIn: () => ({ claims: new Map(), workloads: new Map(), unsyncedReason: () => null }),
       trafficConditions: async () => ({}),
     };
     await reconcilePlan(cluster as never, cached, newPlanMemory(), new AbortController().signal);

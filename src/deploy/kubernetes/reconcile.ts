@@ -8,8 +8,10 @@ import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import { type KubernetesResponse, resourcePath } from "./api-client.ts";
 import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
 import { reconcileBalancer } from "./balancer-only/reconcile-balancer.ts";
+import { beginTurn, type TurnStart } from "./begin-turn.ts";
+import { withIdentityMemory } from "./operator-identity.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
-import { applyLocalSite, type LocalSiteResult, otherPlacement, placementKey } from "./site/apply-site.ts";
+import { applyLocalSite, type LocalSiteResult } from "./site/apply-site.ts";
 import { checkSitePod } from "./site/checks/pod-checks.ts";
 import { protectSite } from "./site/drains/protect-site.ts";
 import type { DeployedSite } from "./site/objects.ts";
@@ -38,9 +40,10 @@ import {
 import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
+import { safeDefaultsCondition } from "./safe-defaults-condition.ts";
 import { checkClaimOwner } from "./teams/claim-owner.ts";
 import { certificatePermission } from "./teams/permissions.ts";
-import { sitePlacement } from "./teams/placement.ts";
+import { otherNetworkPlacement, placementKey, sitePlacement } from "./teams/placement.ts";
 import { aggregateStatus } from "../../strategies/status.ts";
 import { type ExternalFindings, withExternalProblems } from "../../failover/status/external-problems.ts";
 
@@ -52,15 +55,20 @@ export const newPlanMemory = (): PlanMemory => ({
   podChecks: null,
   enforcedPolicy: null,
   backupScrape: null,
+  joinToken: null,
+  mayUseOwnCertificate: false,
+  issued: null,
 });
 
-/** Runs `action` so that its requests reach the plan's sites, through the tunnel if the plan has one. */
+/** Runs `action` so that its requests reach the plan's sites with its certificate, through the tunnel if the plan has one. */
 export const reachSites = <T>(
   plan: RoutingPlan,
   memory: PlanMemory | undefined,
   action: () => Promise<T>,
 ): Promise<T> =>
-  plan.eastWest === undefined ? action() : withConnector(memory?.connector ?? NOT_DEPLOYED, action);
+  withIdentityMemory(memory, () =>
+    plan.eastWest === undefined ? action() : withConnector(memory?.connector ?? NOT_DEPLOYED, action),
+  );
 
 /** Returns a response of the API server that calls for a backoff, or null. */
 export async function reconcilePlan(
@@ -70,7 +78,10 @@ export async function reconcilePlan(
   signal: AbortSignal,
 ): Promise<KubernetesResponse | null> {
   const turn = { cluster, resource, memory, writer: objectWriter(cluster, memory.writes, signal), signal };
-  const status = await (isBalancerOnlyResource(resource) ? reconcileBalancer(turn) : reconcileWorkload(turn));
+  const start = await beginTurn(turn);
+  const status = await withIdentityMemory(memory, () =>
+    isBalancerOnlyResource(resource) ? reconcileBalancer(start) : reconcileWorkload(start),
+  );
   if (canonicalJson(resource["status"]) === canonicalJson(status)) return turn.writer.overload();
   const response = await writeStatus(turn, status);
   return turn.writer.overload() ?? (isSuccess(response) || response.status === 404 ? null : response);
@@ -100,10 +111,10 @@ async function writeStatus(
     : current;
 }
 
-async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
-  const { cluster, resource, signal } = turn;
+async function reconcileWorkload(start: TurnStart): Promise<PlanResourceStatus> {
+  const { turn, Permitted } = start;
+  const { cluster, resource } = turn;
   const parsed = parsePlanResource(resource);
-  const Permitted = await cluster.checkPermission(resource, signal);
   // The operator does not even query the sites of a plan that is not permitted, because it would present its certificate.
   const plan = "plan" in parsed && Permitted.status === "True" ? parsed.plan : null;
   const localSite =
@@ -113,14 +124,18 @@ async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
           condition: "plan" in parsed ? Permitted : invalidPlanCondition(parsed.errors),
           isApplied: false,
         }
-      : await applyLocalSite(turn, plan);
+      : await applyLocalSite(start, plan);
   const { workload, conditions } = await observeSite(turn, plan, localSite);
   return buildPlanResourceStatus({
     generation: resource.metadata.generation ?? 0,
     site: localSite.site,
     version: cluster.version,
     applied: localSite.condition,
-    localConditions: { Permitted, ...conditions },
+    localConditions: {
+      Permitted,
+      ...conditions,
+      ...(plan !== null && localSite.isApplied ? { SafeDefaults: safeDefaultsCondition(plan) } : {}),
+    },
     limitsClients: plan !== null && siteKubernetes(plan, localSite.site ?? "").clientNamespaces !== undefined,
     workload,
     previousConditions: storedConditions(resource),
@@ -193,7 +208,10 @@ async function observeSite(
 /** Returns the site that an earlier version of the plan deployed, which a refused version leaves unchanged. */
 async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
   const { cluster, resource } = turn;
-  for (const placement of [sitePlacement(resource, cluster.siteNamespace), otherPlacement(turn)]) {
+  for (const placement of [
+    sitePlacement(resource, cluster.siteNamespace),
+    otherNetworkPlacement(resource, cluster.siteNamespace),
+  ]) {
     const { workloads, pods } = cluster.objectsIn(placement.namespace);
     const workload = workloads.get(placementKey(placement));
     const site = workload?.metadata.labels?.[OPERATOR_LABELS.site];
@@ -202,7 +220,8 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
     if (plan?.sites.some(({ name }) => name === site) !== true) continue;
     // A team can create such a StatefulSet in its own namespace, so the plan in it needs permissions of its own.
     if (placement.namespace !== cluster.siteNamespace) {
-      const certificate = plan.certificates !== "required" ? [] : [certificatePermission(plan.name)];
+      const usesFiles = plan.certificates === "required" && turn.memory.joinToken === null;
+      const certificate = usesFiles ? [certificatePermission(plan.name)] : [];
       const permitted = await cluster.checkPermission({ ...resource, spec: {} }, turn.signal, certificate);
       if (permitted.status !== "True") continue;
     }

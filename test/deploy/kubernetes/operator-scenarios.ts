@@ -2,8 +2,6 @@
 // responses are stubbed, and nodes and pods have no machines behind them.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { readFileSync } from "node:fs";
-import { parse } from "yaml";
 import {
   type KubernetesClient,
   type KubernetesConnection,
@@ -22,6 +20,7 @@ import { startLog } from "../../../src/platform/runtime/log.ts";
 import { silentResponse, siteResponse, EXAMPLE_SITES } from "../../failover/status/example-responses.ts";
 import type { SiteResponse } from "../../../src/failover/status/site-response.ts";
 import { until } from "../../support/until.ts";
+import { examplePlan } from "./example-plan.ts";
 
 export interface OperatorRig extends AsyncDisposable {
   readonly admin: KubernetesClient;
@@ -113,7 +112,7 @@ export function planResourceNamed(
   name: string,
   change: (spec: Record<string, unknown>) => void = () => undefined,
 ) {
-  const plan = parse(readFileSync("examples/postgresql-synchronous.yaml", "utf8")) as KubernetesObject & {
+  const plan = examplePlan("postgresql-synchronous") as KubernetesObject & {
     spec: Record<string, unknown> & { sites: { name: keyof typeof ADDRESSES }[] };
   };
   plan.spec.sites = plan.spec.sites.map((each) => ({ ...each, address: ADDRESSES[each.name] }));

@@ -1,10 +1,8 @@
 // Reconciles a plan with a tunnel turn by turn, in a cluster that is a map of objects. slow/api-pod-network.test.ts
 // checks that a real API server accepts them.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { siteNetworkPolicy } from "../../../src/deploy/kubernetes/manifests/network-policies.ts";
-import { parse } from "yaml";
 import type { TunnelStatus } from "../../../src/core/api/tunnel.ts";
 import { type ResourceKind, resourcePath } from "../../../src/deploy/kubernetes/api-client.ts";
 import { objectKey } from "../../../src/deploy/kubernetes/informer.ts";
@@ -15,14 +13,18 @@ import { newPlanMemory, reconcilePlan } from "../../../src/deploy/kubernetes/rec
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import { newTunnelSecret } from "../../../src/network/east-west/secret.ts";
 import { EXAMPLE_SITES, silentResponse, siteResponse } from "../../failover/status/example-responses.ts";
+import { examplePlan } from "./example-plan.ts";
 
 type Fields = Record<string, unknown>;
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+const example = examplePlan("east-west") as KubernetesObject & {
   spec: { sites: Fields[]; balancer: Fields; eastWest: Fields };
 };
 const NAME = siteNamespaceName("shop", "ledger");
 const GATEWAYS = `${NAME}-gateway`;
-const USER_DATABASES = { workload: { engine: "postgresql", version: "15", databases: "yours" } };
+const USER_DATABASES = {
+  workload: { engine: "postgresql", version: "15", databases: "yours" },
+  backup: { external: true },
+};
 const READERS = { ...USER_DATABASES, balancer: { ...example.spec.balancer, readers: {} } };
 const links = [...EXAMPLE_SITES, "gateway/london/0"].map((peer) => ({ peer, state: "up", problem: null }));
 
@@ -445,10 +447,13 @@ test("the claim of a deleted plan keeps its overlay address, until the claim is 
   assert.equal(cluster.condition("Applied").reason, "NoPodYet");
 });
 
-test("an earlier release's claim is bound to the overlay address of the running pod", async () => {
+test("a claim without a record of its overlay address is bound to that of the running pod", async () => {
   const cluster = await runningCluster();
   const claim = cluster.find("PersistentVolumeClaim", NAME);
-  cluster.put({ ...claim, metadata: { ...claim.metadata, annotations: {} } });
+  cluster.put({
+    ...claim,
+    metadata: { ...claim.metadata, annotations: { "outlast.dev/defaults": "secure" } },
+  });
   const running = [cluster.find("StatefulSet", NAME), cluster.find("Pod", `${NAME}-0`)];
   for (const { kind, metadata } of running) cluster.remove(kind, metadata.name);
   cluster.settings.unsyncedReason = { status: "Unknown", reason: "NotKnown", message: "not listed yet" };

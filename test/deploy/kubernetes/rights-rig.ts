@@ -1,17 +1,17 @@
 // What the tests of the operator's and the teams' rights share: a real API server, plans, and their conditions.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { parse } from "yaml";
 import type { KubernetesConnection } from "../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { until } from "../../support/until.ts";
 import type { RealApiServer } from "./real-api-server.ts";
+import { examplePlan } from "./example-plan.ts";
 
 /** The image of startOperator. */
 export const TEST_IMAGE = "registry.test/outlast:1";
 export const AS_OPERATOR = "--as=system:serviceaccount:outlast-system:outlast-operator";
 
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & { spec: object };
+const example = examplePlan("east-west") as KubernetesObject & { spec: object };
 
 /** A plan with a tunnel, and its Secrets. */
 export const tunnelPlan = (namespace: string, name: string, more: object = {}): readonly object[] => [

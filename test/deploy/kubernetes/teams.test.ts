@@ -1,8 +1,6 @@
 // Runs the operator with self-service against a fake API server, and checks that it keeps teams apart.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { parse } from "yaml";
 import {
   kubernetesClient,
   type ResourceKind,
@@ -21,8 +19,9 @@ import {
   startOperator,
   waitForCondition,
 } from "./operator-scenarios.ts";
+import { examplePlan } from "./example-plan.ts";
 
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject;
+const example = examplePlan("east-west");
 const plan = { ...example, metadata: { name: "ledger", namespace: "shop" } };
 const SITE = { name: siteNamespaceName("shop", "ledger"), namespace: SITE_NAMESPACE };
 const UID = "outlast.dev/namespace-uid";
@@ -118,8 +117,10 @@ test("the operator presents a certificate only for a plan that was granted one, 
   const { admin, apply, read, connection } = cluster;
   const grant = (names: string) =>
     apply("Namespace", { name: "shop", annotations: { "outlast.dev/certificates": names } });
-  const secured = { ...plan, spec: { ...(example["spec"] as object), certificates: "required" } };
-  await apply("Secret", { name: "outlast-ledger-certificates", namespace: "shop" }, { data: {} });
+  const metadata = { ...plan.metadata, annotations: { "outlast.dev/defaults": "0.1.0" } };
+  const secured = { ...plan, metadata, spec: { ...(example["spec"] as object), certificates: "required" } };
+  const files = { data: { "tls.crt": "" } };
+  await apply("Secret", { name: "outlast-ledger-certificates", namespace: "shop" }, files);
   await grant("orders");
   let queries = 0;
   const start = () =>

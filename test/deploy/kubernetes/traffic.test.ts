@@ -1,12 +1,11 @@
 // Tests application routing in clusters with fake API servers.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, readFile } from "node:fs/promises";
+import { mkdtemp } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parse } from "yaml";
 import { fetchDnsAnswers, sendOffer } from "../../../src/deploy/kubernetes/dns-server-client.ts";
 import { PORTS } from "../../../src/core/plan/plan.ts";
 import { siteAddress } from "../../../src/core/plan/site-address.ts";
@@ -35,6 +34,7 @@ import {
   startTestDnsBalancer,
   trafficScenarios,
 } from "./traffic-scenarios.ts";
+import { examplePlan } from "./example-plan.ts";
 
 async function startCluster(): Promise<OperatorRig & { readonly server: FakeApiServer }> {
   const server = await startFakeApiServer();
@@ -152,7 +152,7 @@ test("an operator that lacks a read permission withdraws nothing, and names the 
 test("external-dns gets no delegation to a tunnel's overlay addresses", async () => {
   await using cluster = await startCluster();
   await using _operator = startOperator(cluster.connection, { site: "paris" });
-  const plan = parse(await readFile("examples/east-west.yaml", "utf8")) as KubernetesObject;
+  const plan = examplePlan("east-west");
   const annotations = { "outlast.dev/external-dns": "delegation" };
   await applyObject(cluster.admin, { ...plan, metadata: { name: "ledger", namespace: "shop", annotations } });
   const { status } = await waitForCondition(cluster.admin, "ledger", "Published", "OverlayAddresses");
@@ -164,7 +164,7 @@ test("external-dns gets no delegation until the DNS server's load balancer has t
   await using cluster = await startCluster();
   const { admin } = cluster;
   await using _operator = startOperator(cluster.connection, { site: "paris" });
-  const plan = parse(await readFile("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+  const plan = examplePlan("east-west") as KubernetesObject & {
     spec: { balancer: object };
   };
   const spec = {
@@ -290,6 +290,7 @@ test("a balancer's plan that is applied in a second namespace sends no offers un
       kind: "RecoveryPlan",
       metadata: { name: "web", namespace },
       spec: {
+        certificates: "none",
         sites: ["paris", "london"].map((name, index) => ({
           name,
           region: name,

@@ -69,7 +69,9 @@ async function runBalancer(options: Options): Promise<void> {
   const stateDirectory = options.state ?? null;
   const pinned = await pinPlan(declaredPlan, options.file, stateDirectory, { clock: systemClock, log });
   const { plan } = pinned;
-  const holder = target.kind === "site" ? { site: target.name } : { region: target.name };
+  const server = target.kind === "site" ? { site: target.name } : { region: target.name };
+  // A gateway pod is only a TLS client, so its certificate need not name an address of the plan.
+  const holder = gatewayPod === null ? server : null;
   const tlsOptions = { ...options, stageDirectory: options.state };
   await loadTlsIdentity(plan, tlsOptions, holder, systemClock);
   await using _identity = reloadTlsIdentity(plan, tlsOptions, holder, { clock: systemClock, log });

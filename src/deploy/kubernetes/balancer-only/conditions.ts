@@ -6,8 +6,8 @@ import type { BalancerOnlyStatus } from "../../../network/balancer/status/assess
 import type { BalancerProblem } from "../../../network/balancer/status/balancer-problem.ts";
 import { type ConditionState, reasonFromCode, unknownCondition } from "../kubernetes-object.ts";
 import { baseName } from "../site/pod-files.ts";
-import type { SitePlacement } from "../teams/placement.ts";
-import { BALANCER_SUFFIX, healthSecretName } from "./objects.ts";
+import { BALANCER_SUFFIX, type SitePlacement } from "../teams/placement.ts";
+import { healthSecretName } from "./objects.ts";
 
 const SHOWN_MAX = 6;
 

@@ -4,17 +4,18 @@
 //    StatefulSet  one DNS server, with a volume for its last route, the clusters' offers and the drains
 //    Service      the site's address: port 53 for resolvers, and the control port for the other sites and the operators
 //
-// The kubelet mounts the team's Secrets, so the operator never reads them.
+// The kubelet mounts the team's Secrets. The operator reads only the join token, to reach the DNS servers.
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
 import { INSTALL_PATHS, installedBalancerDirectory } from "../../systemd/layout.ts";
 import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
+import { defaultsAnnotations } from "../plan-defaults.ts";
 import type { SiteStorage } from "../site/claim.ts";
 import { containerResources, POD_BALANCER, podMetadata } from "../site/containers.ts";
 import { DNS_SERVICE_SUFFIX, podSelector, siteMetadata } from "../site/objects.ts";
 import { PLAN_VOLUME, POD_DIRECTORIES, POD_PLAN_FILE, readOnlyMount } from "../site/pod-files.ts";
-import type { SitePlacement } from "../teams/placement.ts";
+import { BALANCER_SUFFIX, type SitePlacement } from "../teams/placement.ts";
 import { POD_DNS_PORT } from "./dns-server.ts";
 import type { BalancerPlan } from "./parse-resource.ts";
 import { RESTRICTED_POD } from "../container/restricted-pod.ts";
@@ -137,15 +138,13 @@ function buildService(options: BalancerSite): KubernetesObject {
   };
 }
 
-export const BALANCER_SUFFIX = "-balancer";
-
 /** `existing` is the site's StatefulSet, if it has one. */
 export function buildBalancerObjects(
   options: BalancerSite,
   existing: KubernetesObject | null,
 ): BalancerObjects {
   const service = buildService(options);
-  const metadata = siteMetadata(options, "balancer", BALANCER_SUFFIX);
+  const metadata = siteMetadata(options, "balancer", BALANCER_SUFFIX, defaultsAnnotations(options.resource));
   const workload = {
     apiVersion: "apps/v1",
     kind: "StatefulSet",

@@ -40,7 +40,7 @@ function clusterRefusal(plan: RoutingPlan): ConditionState | null {
     ? null
     : falseCondition(
         "ControlPortOpen",
-        `anybody could redirect clients through port ${PORTS.balancer} at the public address of ${namesOf(open)}: set spec.certificates to required, or list the clusters and the resolvers in spec.kubernetes.dnsService.loadBalancerSourceRanges`,
+        `anybody could redirect clients through port ${PORTS.balancer} at the public address of ${namesOf(open)}: use TLS, or list the clusters and the resolvers in spec.kubernetes.dnsService.loadBalancerSourceRanges`,
       );
 }
 

@@ -1,6 +1,7 @@
 // Reconciles a plan without a workload: applies this cluster's DNS server, queries all of them, and returns the plan's status.
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import type { BalancerOnlyStatus } from "../../../network/balancer/status/assess.ts";
+import type { TurnStart } from "../begin-turn.ts";
 import { objectKey } from "../informer.ts";
 import {
   type ConditionState,
@@ -12,14 +13,14 @@ import {
 import { parseBalancerPlanResource } from "../plan-cache.ts";
 import { commonStatus, type PlanResourceStatus, storedConditions } from "../plan-status.ts";
 import type { PlanTurn } from "../plan-turn.ts";
+import { safeDefaultsCondition } from "../safe-defaults-condition.ts";
 import { findDeclaredSite, ownershipConflict } from "../site/admission.ts";
-import { placementKey } from "../site/apply-site.ts";
 import { dnsExposedCondition } from "../site/dns-exposed-condition.ts";
 import { isOutdated, podProblem } from "../site/running-condition.ts";
 import { explainWithEvents, withLatestWarning } from "../site/warning-events.ts";
-import { sitePlacement } from "../teams/placement.ts";
+import { BALANCER_SUFFIX, placementKey, sitePlacement } from "../teams/placement.ts";
 import { balancerConditions, sitesUp } from "./conditions.ts";
-import { BALANCER_SUFFIX, type BalancerSite, buildBalancerObjects } from "./objects.ts";
+import { type BalancerSite, buildBalancerObjects } from "./objects.ts";
 import type { BalancerPlan } from "./parse-resource.ts";
 
 type Conditions = Readonly<Record<string, ConditionState>>;
@@ -141,20 +142,31 @@ function readyCondition(conditions: Conditions): ConditionState {
   );
 }
 
-export async function reconcileBalancer(turn: PlanTurn): Promise<PlanResourceStatus> {
+export async function reconcileBalancer({
+  turn,
+  Permitted,
+  refusal,
+}: TurnStart): Promise<PlanResourceStatus> {
   const { cluster, resource, signal } = turn;
   const parsed = parseBalancerPlanResource(resource);
-  const Permitted = await cluster.checkPermission(resource, signal);
   const [{ site, conditions, serving }, traffic] = await Promise.all([
     "reason" in parsed
       ? refused(parsed)
-      : Permitted.status === "True"
-        ? serveBalancer(turn, parsed)
-        : refused(Permitted),
+      : Permitted.status !== "True"
+        ? refused(Permitted)
+        : refusal === null
+          ? serveBalancer(turn, parsed)
+          : refused(refusal),
     cluster.trafficConditions(objectKey(resource), signal),
   ]);
   const status = commonStatus(
-    { ...conditions, Permitted, ...traffic, Ready: readyCondition(conditions) },
+    {
+      ...conditions,
+      Permitted,
+      ...("plan" in parsed && site !== null ? { SafeDefaults: safeDefaultsCondition(parsed.plan) } : {}),
+      ...traffic,
+      Ready: readyCondition(conditions),
+    },
     {
       generation: resource.metadata.generation ?? 0,
       site,

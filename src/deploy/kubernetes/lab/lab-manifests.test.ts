@@ -25,8 +25,7 @@ function inputsOf(written: Plan, files: Readonly<Record<string, string>> = {}) {
 const onHost = inputsOf(await loadPlan("examples/etcd.yaml"));
 const inPods = inputsOf(await loadPlan("examples/east-west.yaml"), {
   [LAB_TUNNEL_SECRET]: "shared",
-  "certificates/sites/paris/tls.key": "of paris",
-  "certificates/sites/london/tls.key": "of london",
+  "certificates/join-token": "joins",
 });
 
 test("a site on the host network gets a volume that is reserved for its claim, with the token in it", () => {
@@ -43,7 +42,7 @@ test("the operator and its pods use the lab's image, and no manifest contains th
   assert.doesNotMatch(texts, /outlast:0\.1\.0|of-all-agents/);
 });
 
-test("a cluster's Secrets hold the tunnel's secret and only its own site's key", () => {
+test("a cluster's Secrets hold the tunnel's secret and the join token", () => {
   const secrets = inPods.objects
     .filter(({ kind }) => kind === "Secret")
     .flatMap(({ metadata, data }) =>
@@ -51,7 +50,7 @@ test("a cluster's Secrets hold the tunnel's secret and only its own site's key",
     );
   assert.deepEqual(secrets, [
     ["outlast-ledger-east-west-east-west", "east-west.secret", "shared"],
-    ["outlast-ledger-east-west-certificates", "tls.key", "of paris"],
+    ["outlast-ledger-east-west-certificates", "join-token", "joins"],
   ]);
 });
 

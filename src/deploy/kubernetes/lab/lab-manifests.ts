@@ -3,9 +3,9 @@
 import { basename, dirname, join, relative } from "node:path";
 import { parse } from "yaml";
 import type { Plan } from "../../../core/plan/plan.ts";
-import { ANONYMOUS_OPERATORS, siteCertificateDirectory } from "../../../platform/certificates/holders.ts";
+import { missingBackup } from "../../../plan/missing-backup.ts";
 import { LAB_TUNNEL_SECRET } from "../../../verify/lab/topology.ts";
-import { LAB_CERTIFICATES_SUBDIRECTORY } from "../../../verify/lab/lab-config.ts";
+import { LAB_JOIN_TOKEN } from "../../../verify/lab/lab-config.ts";
 import {
   BACKUP_SECRET_DIRECTORY,
   ROLES_SECRET_DIRECTORY,
@@ -29,7 +29,6 @@ import { SITE_NAMESPACE, type SitePlacement, sitePlacement, teamSecretNames } fr
 
 /** The size that the claim requests. The site's disk determines the real capacity. */
 const CLAIM_SIZE = "10Gi";
-const OPERATOR_CERTIFICATES = "outlast-operator-certificates";
 
 /** A local volume on the site's node, reserved for the plan's claim. */
 const volumeOf = ({ namespace, name }: SitePlacement, node: string): object => ({
@@ -85,44 +84,30 @@ function secretOf(
     : [{ apiVersion: "v1", kind: "Secret", metadata, data: Object.fromEntries(data) }];
 }
 
-function secretsOf(plan: string, site: string, files: LabSecrets["files"]): object[] {
+function secretsOf(plan: string, files: LabSecrets["files"]): object[] {
   const names = teamSecretNames(plan);
   const ofTeam = (name: string) => ({ name, namespace: LAB_PLAN_NAMESPACE });
-  const certificatesIn = (directory: string) => (path: string) =>
-    dirname(path) === join(LAB_CERTIFICATES_SUBDIRECTORY, directory);
   return [
     ...secretOf(ofTeam(names.eastWest), files, (path) => path === LAB_TUNNEL_SECRET),
     ...secretOf(ofTeam(names.backup), files, (path) => dirname(path) === BACKUP_SECRET_DIRECTORY),
     ...secretOf(ofTeam(names.roles), files, (path) => dirname(path) === ROLES_SECRET_DIRECTORY),
-    ...secretOf(ofTeam(names.certificates), files, certificatesIn(siteCertificateDirectory(site))),
-    ...secretOf(
-      { name: OPERATOR_CERTIFICATES, namespace: OPERATOR_NAMESPACE },
-      files,
-      certificatesIn(ANONYMOUS_OPERATORS.directory),
-    ),
+    ...secretOf(ofTeam(names.certificates), files, (path) => path === LAB_JOIN_TOKEN),
   ];
 }
 
 interface OperatorPod {
-  containers: { command: string[]; volumeMounts?: object[] }[];
-  volumes?: object[];
+  containers: { command: string[] }[];
 }
 
-/** Adds what an administrator configures in each cluster: the site's name, and the operator's certificate. */
-function operatorOf(site: string, hasCertificates: boolean, { image, version }: LabImage): object[] {
+/** Adds what an administrator configures in each cluster: the site's name. */
+function operatorOf(site: string, { image, version }: LabImage): object[] {
   const text = JSON.stringify(defaultOperatorManifests(version)).replaceAll(`outlast:${version}`, image);
   const objects = JSON.parse(text) as KubernetesObject[];
   const deployment = objects.find(({ kind }) => kind === "Deployment");
   const pod = (deployment?.["spec"] as { template: { spec: OperatorPod } } | undefined)?.template.spec;
   const container = pod?.containers[0];
-  if (pod === undefined || container === undefined) throw new RangeError("the operator has no container");
+  if (container === undefined) throw new RangeError("the operator has no container");
   container.command.push(`--site=${site}`);
-  if (hasCertificates) {
-    const name = "lab-certificates";
-    const mountPath = join(INSTALL_PATHS.configuration, "certificates");
-    container.volumeMounts = [...(container.volumeMounts ?? []), { name, mountPath, readOnly: true }];
-    pod.volumes = [...(pod.volumes ?? []), { name, secret: { secretName: OPERATOR_CERTIFICATES } }];
-  }
   return objects;
 }
 
@@ -141,7 +126,10 @@ export function labClusterManifests(
   image: LabImage,
   application: readonly object[] = [],
 ): ClusterInputs {
-  const resource = parse(planText) as KubernetesObject;
+  const written = parse(planText) as KubernetesObject & { readonly spec: object };
+  // The operator demands backups of user databases, which a lab's data does not need.
+  const backup = missingBackup(plan) === null ? {} : { backup: { external: true } };
+  const resource = { ...written, spec: { ...written.spec, ...backup } };
   const placement = sitePlacement(resource, SITE_NAMESPACE);
   const isManaged = plan.eastWest !== undefined;
   const hasClaims = servesClaims(plan, cluster.name);
@@ -161,7 +149,7 @@ export function labClusterManifests(
       "crd.json": list(allCrds()),
       "operator.json": list([
         ...(isManaged ? [] : hostNetworkRole(OPERATOR_NAMESPACE)),
-        ...operatorOf(cluster.name, plan.certificates === "required", image),
+        ...operatorOf(cluster.name, image),
         ...(hasClaims ? csiDriverOf(image) : []),
       ]),
       // kubectl reads YAML 1.1
@@ -169,7 +157,7 @@ export function labClusterManifests(
         isManaged
           ? teamNamespace(runsApplication ? "baseline" : "restricted")
           : volumeOf(placement, cluster.name),
-        ...secretsOf(plan.name, cluster.name, files),
+        ...secretsOf(plan.name, files),
         resource,
         ...(runsApplication ? application : []),
       ]),

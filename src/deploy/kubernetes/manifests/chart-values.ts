@@ -135,7 +135,7 @@ export const chartValues = (version: string): Readonly<Record<string, ChartValue
     optionalName(253),
   ),
   certificatesSecret: value(
-    "A Secret in the operator's namespace with its user certificate.",
+    "A Secret in the operator's namespace with its user certificate, for plans that use certificate files.",
     "",
     optionalName(253),
   ),

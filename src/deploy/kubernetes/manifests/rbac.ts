@@ -152,7 +152,12 @@ export const FEATURE_RBAC_RULES = {
     cluster: [DRAINS, ...CONFIRMATIONS, ...pluginPolicyRules({ isNamespaced: false }), CALICO_MODE],
     watch: REQUESTS,
     plans: [
-      rule("", "secrets", ["get"], "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace"),
+      rule(
+        "",
+        "secrets",
+        ["get"],
+        "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace, and reads its join token",
+      ),
       rule("", "services", APPLY, "creates `PLAN-rw` and `PLAN-ro`"),
       rule("discovery.k8s.io", "endpointslices", APPLY, "leads them to the gateways"),
       rule("", "persistentvolumeclaims", ["get"], "checks that the plan has no data from the host network"),

@@ -12,10 +12,17 @@ import {
 import { PLAN_NAMESPACE_LABEL } from "../teams/placement.ts";
 
 const FINDINGS_MAX = 5;
+const ASSUMED_DATABASES =
+  " (a new plan without this key has user databases; write 'databases: ledger' to run the sample ledger)";
 
 /** Returns the verdict for a plan that `outlast check` rejects. */
 export function invalidPlanCondition(errors: readonly YamlFinding[]): ConditionState {
-  const shown = errors.slice(0, FINDINGS_MAX).map(({ path, message }) => `${path}: ${message}`);
+  const shown = errors
+    .slice(0, FINDINGS_MAX)
+    .map(
+      ({ path, message }) =>
+        `${path}: ${message}${path === "spec.workload.databases" ? ASSUMED_DATABASES : ""}`,
+    );
   const more = errors.length - shown.length;
   return falseCondition(
     "PlanRefused",

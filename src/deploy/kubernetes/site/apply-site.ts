@@ -1,21 +1,38 @@
 // Applies the objects of this cluster's site of a valid plan, and determines the condition Applied.
 import type { Plan } from "../../../core/plan/plan.ts";
+import { missingProgramUser } from "../../../engines/program/program-user.ts";
+import { missingBackup } from "../../../plan/missing-backup.ts";
+import type { TurnStart } from "../begin-turn.ts";
 import { objectKey } from "../informer.ts";
 import {
   type ConditionState,
   falseCondition,
   type KubernetesObject,
   OPERATOR_ANNOTATIONS,
+  reasonFromCode,
 } from "../kubernetes-object.ts";
+import {
+  defaultsAnnotations,
+  EARLIER_WORKLOAD_REMEDY,
+  existingSiteObject,
+  usesCurrentDefaults,
+} from "../plan-defaults.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { checkClaimOwner } from "../teams/claim-owner.ts";
+import { applyGatewaySecret } from "../teams/gateway-secret.ts";
+import type { JoinSecret } from "../teams/join-secret.ts";
 import { keylessFilePermissions } from "../teams/node-identity.ts";
-import { type SitePlacement, sitePlacement } from "../teams/placement.ts";
+import {
+  otherNetworkPlacement,
+  placementKey,
+  type SitePlacement,
+  sitePlacement,
+} from "../teams/placement.ts";
 import { copySecrets } from "../teams/secret-copies.ts";
 import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConflict } from "./admission.ts";
 import { applyClientPolicy } from "./client-policy.ts";
 import { buildEndpointService, clusterAddressOf, lacksEndpoints } from "./endpoint-service.ts";
-import { buildGateways } from "./gateways.ts";
+import { buildGateways, gatewayCount } from "./gateways.ts";
 import { buildSiteObjects, podPlanText, type SiteObjects, type SiteObjectsOptions } from "./objects.ts";
 import { podPlan, runningPlan } from "./observed-pod.ts";
 import { checkOpenShift } from "./openshift.ts";
@@ -30,15 +47,6 @@ export interface LocalSiteResult {
   /** Whether the site's StatefulSet has this plan. If not, it has an earlier one or does not exist. */
   readonly isApplied: boolean;
 }
-
-export const placementKey = ({ namespace, name }: SitePlacement): string => `${namespace}/${name}`;
-
-/** Where the site would be if the plan had a tunnel and has none, or the reverse. */
-export const otherPlacement = ({ resource, cluster }: PlanTurn): SitePlacement => {
-  const { eastWest } = (resource["spec"] ?? {}) as { readonly eastWest?: unknown };
-  const spec = eastWest === undefined ? { eastWest: {} } : {};
-  return sitePlacement({ ...resource, spec }, cluster.siteNamespace);
-};
 
 /** A site that was removed from the plan keeps running, because stopping a database is the user's decision. */
 const keepsRunningCondition = (
@@ -93,7 +101,7 @@ async function findConflict(
   if ("reason" in lookup) return lookup;
   if (lookup.stored === null) {
     writer.markMissing(claim);
-    const { name, namespace } = otherPlacement(turn);
+    const { name, namespace } = otherNetworkPlacement(turn.resource, cluster.siteNamespace);
     const other = await writer.read({ ...claim, metadata: { name, namespace } });
     // An operator that may not read the site namespace has never run a site there.
     if ("reason" in other && (options.node === null || other.reason !== "Forbidden")) return other;
@@ -118,11 +126,16 @@ async function findConflict(
  * change only together with the site's pod.
  */
 async function applyGateways(
-  { cluster, writer }: PlanTurn,
+  { cluster, writer, signal }: PlanTurn,
   options: SiteObjectsOptions,
+  joinSecret: JoinSecret | null,
   endpoint: KubernetesObject,
   templateDigest: string,
 ): Promise<ConditionState | null> {
+  if (joinSecret !== null && gatewayCount(options.plan, options.site) > 0) {
+    const refusal = await applyGatewaySecret(cluster.api, options, joinSecret, signal);
+    if (refusal !== null) return refusal;
+  }
   const lookup = await writer.read(endpoint);
   if ("reason" in lookup) return lookup;
   const endpointAddress = lookup.stored === null ? null : clusterAddressOf(lookup.stored);
@@ -130,7 +143,7 @@ async function applyGateways(
     writer.markMissing(endpoint);
     return await writer.apply(endpoint); // The next turn has its address.
   }
-  const gateways = buildGateways({ ...options, endpointAddress });
+  const gateways = buildGateways({ ...options, endpointAddress, hasJoinToken: joinSecret !== null });
   const cache = cluster.objectsIn(options.placement.namespace);
   if (cache.unsyncedReason() !== null) return null;
   const pod = cache.pods.get(`${placementKey(options.placement)}-0`);
@@ -165,7 +178,21 @@ async function applySiteObjects(
   );
 }
 
-export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalSiteResult> {
+/** Only the creation of a site is refused. The status of an existing one reports what it lacks. */
+function creationRefusal({ cluster, resource }: PlanTurn, plan: Plan): ConditionState | null {
+  const isNew = usesCurrentDefaults(resource) && existingSiteObject(cluster, resource) === undefined;
+  const failure = isNew ? (missingProgramUser(plan) ?? missingBackup(plan)) : null;
+  return (
+    failure &&
+    falseCondition(
+      reasonFromCode(failure.code),
+      `${failure.what}: ${failure.next}. ${EARLIER_WORKLOAD_REMEDY}`,
+    )
+  );
+}
+
+export async function applyLocalSite(start: TurnStart, plan: Plan): Promise<LocalSiteResult> {
+  const { turn, joinSecret } = start;
   const { cluster, resource, signal } = turn;
   const { api, image, storage, version } = cluster;
   const placement = sitePlacement(resource, cluster.siteNamespace);
@@ -185,10 +212,18 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
   const { site, node } = localSite;
   const owner = await checkClaimOwner(api, placement, signal);
   if ("reason" in owner) return { site, condition: owner, isApplied: false };
+  const unmet = start.refusal ?? creationRefusal(turn, plan);
+  if (unmet !== null) return { site, condition: unmet, isApplied: false };
   const options = { plan, resource, site, placement, image, storage, version, node };
   const built = buildSiteObjects(options, cache.claims.get(key));
   const { metadata } = built.claim;
-  const annotations = { ...metadata.annotations, ...owner.annotations, ...overlayAnnotations(plan, site) };
+  const annotations = {
+    ...metadata.annotations,
+    ...owner.annotations,
+    ...overlayAnnotations(plan, site),
+    ...defaultsAnnotations(resource),
+    ...(joinSecret === null ? {} : { [OPERATOR_ANNOTATIONS.joinToken]: joinSecret.tokenId }),
+  };
   const objects = { ...built, claim: { ...built.claim, metadata: { ...metadata, annotations } } };
   const startedPlan = podPlan(options, cache.pods.get(`${key}-0`));
   const endpoint = node === null ? buildEndpointService(options, startedPlan) : null;
@@ -215,7 +250,7 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
     endpoint === null
       ? null
       : ((await applyClientPolicy(turn.writer, options)) ??
-        (await applyGateways(turn, options, endpoint, objects.templateDigest)));
+        (await applyGateways(turn, options, joinSecret, endpoint, objects.templateDigest)));
   const observed = { workload: cache.workloads.get(key) ?? null, pod: cache.pods.get(`${key}-0`) ?? null };
   const claim = cache.claims.get(key) ?? null;
   const condition =

@@ -12,6 +12,7 @@ import { installedBalancerDirectory } from "../../systemd/layout.ts";
 import { containerSettings, preparePodContainer, TUN_VOLUME } from "../container/pod-parts.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { RELAY_PORT, RELAY_READY_PATH } from "../relay/protocol.ts";
+import { gatewaySecretName } from "../teams/placement.ts";
 import {
   buildContainer,
   buildTunnelSidecar,
@@ -89,6 +90,8 @@ export interface GatewayOptions extends DeployedSite {
   readonly image: string;
   /** The cluster IP of the site's endpoint. Many load balancers are unreachable from inside their own cluster. */
   readonly endpointAddress: string;
+  /** The gateways then mount a Secret of their own (../teams/gateway-secret.ts). */
+  readonly hasJoinToken: boolean;
 }
 
 export function buildGateways(options: GatewayOptions): KubernetesObject {
@@ -122,7 +125,9 @@ export function buildGateways(options: GatewayOptions): KubernetesObject {
             PLAN_VOLUME,
             TUN_VOLUME,
             secretVolume("east-west", placement.secrets.eastWest),
-            ...certificateVolumes(podOptions),
+            ...(options.hasJoinToken
+              ? [secretVolume("certificates", gatewaySecretName(placement))]
+              : certificateVolumes(podOptions)),
           ],
         },
       },

@@ -21,6 +21,7 @@ import {
   type ObjectMetadata,
   POD_ROLES,
 } from "../kubernetes-object.ts";
+import { appliedSpec, defaultsAnnotations } from "../plan-defaults.ts";
 import type { SitePlacement } from "../teams/placement.ts";
 import { buildClaim, type SiteStorage } from "./claim.ts";
 import { withPodPaths } from "./pod-files.ts";
@@ -48,12 +49,12 @@ export type PodRole = keyof typeof POD_ROLES;
 
 export const siteObjectName = (plan: string): string => `outlast-${plan}`;
 
-/** The plan as the user applied it, without the fields that the cluster has added. */
-export const appliedPlan = ({ apiVersion, kind, metadata, spec }: KubernetesObject): object => ({
-  apiVersion,
-  kind,
-  metadata: { name: metadata.name },
-  spec,
+/** The plan as the user applied it, with its defaults, and without the fields that the cluster has added. */
+export const appliedPlan = (resource: KubernetesObject): object => ({
+  apiVersion: resource.apiVersion,
+  kind: resource.kind,
+  metadata: { name: resource.metadata.name },
+  spec: appliedSpec(resource),
 });
 
 /** The plan of a site's pods. Its keys have the spelling that every release reads. */
@@ -163,12 +164,10 @@ export interface SiteObjects {
 /** `existing` is the site's claim, if it has one. */
 export function buildSiteObjects(options: SiteObjectsOptions, existing?: KubernetesObject): SiteObjects {
   const { resource, placement, storage, node } = options;
-  const metadata = siteMetadata(
-    options,
-    "site",
-    "",
-    node === null ? {} : { [OPERATOR_ANNOTATIONS.node]: node },
-  );
+  const metadata = siteMetadata(options, "site", "", {
+    ...defaultsAnnotations(resource),
+    ...(node === null ? {} : { [OPERATOR_ANNOTATIONS.node]: node }),
+  });
   const { name, namespace, labels } = metadata;
   const pod = buildSitePod({ ...options, planText: podPlanText(options), labels });
   const templateDigest = createHash("sha256").update(canonicalJson(pod)).digest("hex").slice(0, 16);

@@ -11,7 +11,7 @@ import { type ConditionState, falseCondition, type KubernetesObject } from "../k
 import type { PlanTurn } from "../plan-turn.ts";
 import { failingConnector, relayConnector } from "../relay/client.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
-import { placementKey } from "./apply-site.ts";
+import { placementKey } from "../teams/placement.ts";
 import {
   belongsToPlan,
   buildClientServices,

@@ -10,6 +10,7 @@ import {
   type KubernetesObject,
   OPERATOR_ANNOTATIONS,
 } from "../kubernetes-object.ts";
+import { declaresCertificates, usesCurrentDefaults } from "../plan-defaults.ts";
 import { type PlanCondition, storedConditions } from "../plan-status.ts";
 import { usesPodNetwork } from "./placement.ts";
 
@@ -104,11 +105,10 @@ export const certificatePermission = (plan: string): RequiredPermission => ({
 });
 
 function certificatePermissions(resource: KubernetesObject): readonly RequiredPermission[] {
-  const { spec, metadata } = resource;
-  if (typeof spec !== "object" || spec === null || !("certificates" in spec)) return [];
-  const required = certificatePermission(metadata.name);
-  // A plan without a workload has always needed the grant.
-  if (isBalancerOnlyResource(resource)) return [required];
+  if (!declaresCertificates(resource)) return [];
+  const required = certificatePermission(resource.metadata.name);
+  // A plan without a workload has always needed the grant. A new site uses TLS without one, so it is no evidence.
+  if (isBalancerOnlyResource(resource) || usesCurrentDefaults(resource)) return [required];
   return [{ ...required, priorUse: { kind: "plan", isUsedBy: (plan) => plan.certificates === "required" } }];
 }
 

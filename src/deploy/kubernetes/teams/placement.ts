@@ -84,6 +84,18 @@ export function sitePlacement(resource: KubernetesObject, siteNamespace: string)
   };
 }
 
+/** Where the site would be if the plan had a tunnel and has none, or the reverse. */
+export const otherNetworkPlacement = (resource: KubernetesObject, siteNamespace: string): SitePlacement =>
+  sitePlacement({ ...resource, spec: usesPodNetwork(resource) ? {} : { eastWest: {} } }, siteNamespace);
+
+export const placementKey = ({ namespace, name }: SitePlacement): string => `${namespace}/${name}`;
+
+/** Ends the name of the StatefulSet of a plan without a workload. */
+export const BALANCER_SUFFIX = "-balancer";
+
+/** The Secret that the operator derives from the plan's join token, for the gateway pods. */
+export const gatewaySecretName = ({ name }: SitePlacement): string => `${name}-gateway-token`;
+
 /** Returns "namespace/name" of the plan to which a site's object belongs. */
 export const planKeyOf = ({
   metadata: { namespace = "", labels = {} },

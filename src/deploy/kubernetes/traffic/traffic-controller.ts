@@ -43,6 +43,7 @@ export interface TrafficControllerOptions {
   readonly queryNames: QueryRoutedNames;
   readonly queryProbes: QueryApplicationProbes;
   readonly plans: Informer;
+  readonly withDefaults: (plan: KubernetesObject) => KubernetesObject;
   readonly nodes: NodesByAddress;
   readonly permitted: PermissionCheck;
   /** This cluster's site. If null, it is the site whose address a node has. */
@@ -135,7 +136,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
     const nodes = await options.nodes(signal);
     const result = new Map<string, LocalPlan | null>();
     let fromMs = clock.nowMs();
-    for (const [key, resource] of plans.objects) {
+    for (const [key, stored] of plans.objects) {
+      const resource = options.withDefaults(stored);
       // Parsing a thousand new plans takes seconds.
       if (clock.nowMs() - fromMs > READING_MS) {
         await clock.sleep(0);

@@ -58,6 +58,7 @@ function planResource(name: string, more: object = {}) {
     kind: "RecoveryPlan",
     metadata: { name },
     spec: {
+      certificates: "none",
       sites: Object.entries(SITES).map(([site, address]) => ({ name: site, region: "eu", address })),
       balancer: {
         hostname: "ingress.shop.test",

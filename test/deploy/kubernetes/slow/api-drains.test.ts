@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
-import { parse } from "yaml";
 import {
   type KubernetesClient,
   type KubernetesConnection,
@@ -25,11 +24,12 @@ import {
 import { until } from "../../../support/until.ts";
 import { addNode, applyObject, startOperator, waitForCondition } from "../operator-scenarios.ts";
 import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { examplePlan } from "../example-plan.ts";
 
 const WITHIN_MS = 60_000;
 const NAME = siteNamespaceName("shop", "ledger");
 const POD = `${NAME}-0`;
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject;
+const example = examplePlan("east-west");
 /** Each test has a day of its own, because a turn has only one permit. */
 let day = 0;
 beforeEach(() => void (day += 1));

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
-import { parse } from "yaml";
 import type { KubernetesClient, KubernetesConnection } from "../../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
@@ -16,6 +15,7 @@ import { eventually, until } from "../../../support/until.ts";
 import { startOperator } from "../operator-scenarios.ts";
 import { installPlugin } from "../plugin-runner.ts";
 import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { examplePlan } from "../example-plan.ts";
 
 let cluster: RealApiServer;
 let connection: KubernetesConnection;
@@ -123,7 +123,7 @@ const confirm = (name: string, uid: string, user = "ada") =>
   ]);
 
 async function applyPlan(name: string, example: string): Promise<void> {
-  const plan = parse(readFileSync(`examples/${example}.yaml`, "utf8"));
+  const plan = examplePlan(example) as KubernetesObject & { spec: { sites: object[]; strategy: object } };
   const sites = plan.spec.sites.map((site: object, at: number) => ({
     ...site,
     endpoint: `192.0.2.${at + 1}:7420`,

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { kubernetesClient } from "../../../../src/deploy/kubernetes/api-client.ts";
+import { newJoinToken } from "../../../../src/platform/certificates/join-token.ts";
 import { silentResponse, EXAMPLE_SITES } from "../../../failover/status/example-responses.ts";
 import {
   applyObject,
@@ -107,6 +108,39 @@ test("a field that a user has set is not overwritten, and the plan's status repo
     spec: { replicas: number };
   };
   assert.equal(spec.replicas, 0);
+});
+
+test("a new plan on the host network gets TLS once the operator may read that one Secret, and keeps its token", async () => {
+  const applied = (reason: string) => waitForCondition(rig.admin, "joined", "Applied", reason);
+  const setToken = () =>
+    applyObject(rig.admin, {
+      apiVersion: "v1",
+      kind: "Secret",
+      metadata: { name: "outlast-joined-certificates", namespace: "shop" },
+      data: { "join-token": btoa(newJoinToken("joined")) },
+    });
+  async function runRemedy({ message }: { readonly message: string }): Promise<void> {
+    const commands = message.slice(message.lastIndexOf(": kubectl ") + 2).split(" && ");
+    for (const command of commands) await kubectl(...command.split(" ").slice(1));
+  }
+  await applyObject(
+    rig.admin,
+    (await withNode(rig.admin, "joined"))((spec) => delete spec["certificates"]),
+  );
+  await using _operator = startOperator(rig.connection);
+  await runRemedy(await applied("Forbidden"));
+  await applied("SecretMissing");
+  assert.equal(await readObject(rig.admin, "PersistentVolumeClaim", "outlast-joined"), null);
+  await setToken();
+  await applied("NoPodYet");
+  const secrets = "-o=jsonpath={..secretName}";
+  assert.equal(
+    await kubectl("get", "statefulset/outlast-joined", "--namespace=shop", secrets),
+    "outlast-joined-certificates",
+  );
+  await setToken();
+  await runRemedy(await applied("JoinTokenInvalid"));
+  await applied("NoPodYet");
 });
 
 test("the plan's status reports a missing permission, and a namespace that is being deleted", async () => {

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { parse } from "yaml";
 import { kubernetesClient } from "../../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
@@ -12,8 +11,9 @@ import { EXAMPLE_SITES, silentResponse } from "../../../failover/status/example-
 import { until } from "../../../support/until.ts";
 import { applyObject, startOperator, waitForCondition } from "../operator-scenarios.ts";
 import { grantNamespace, startRealApiServer } from "../real-api-server.ts";
+import { examplePlan } from "../example-plan.ts";
 
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+const example = examplePlan("east-west") as KubernetesObject & {
   spec: { sites: { endpoint: string }[] };
 };
 const planNamed = (name: string, more: object = {}): KubernetesObject => ({

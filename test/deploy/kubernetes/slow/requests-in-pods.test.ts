@@ -1,8 +1,6 @@
 // Requests that act on a real site pod. The cluster is one site of three, so the agent runs but has no quorum.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { parse } from "yaml";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { allCrds } from "../../../../src/deploy/kubernetes/manifests/deploy-files.ts";
 import { defaultOperatorManifests } from "../../../../src/deploy/kubernetes/manifests/operator-manifests.ts";
@@ -13,8 +11,9 @@ import {
 import { newTunnelSecret } from "../../../../src/network/east-west/secret.ts";
 import { until } from "../../../support/until.ts";
 import { startBareClusters } from "../../../verify/kubernetes/bare-clusters.ts";
+import { examplePlan } from "../example-plan.ts";
 
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+const example = examplePlan("east-west") as KubernetesObject & {
   spec: { sites: object[] };
 };
 const plan = example.metadata.name;

@@ -27,6 +27,7 @@ async function deployAccounts({ topology, apply }: ClaimClusters) {
   plan.metadata.name = "accounts";
   plan.spec.eastWest = { tunnel: "wireguard", gatewayPods: 1 };
   plan.spec.workload.databases = "yours";
+  Object.assign(plan.spec, { certificates: "none", backup: { external: true } });
   plan.spec.sites = labClustersOf(topology).map(({ name, address }) => ({
     name,
     region: name,

@@ -31,9 +31,8 @@ test("the restored database has exactly the rows of the restored files", { timeo
   signal,
 }) => {
   // Certificates would cost CPU time that two cores do not have.
-  const { certificates: _certificates, ...plan } = (
-    await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml", 4)
-  ).plan;
+  const loaded = await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml", 4);
+  const plan = { ...loaded.plan, certificates: "none" as const };
   const parts = await provisionClusters(plan, signal, console.error);
   const opened = await openLab(plan, await provisionLab(plan, signal), {
     name: newLabName(plan),

@@ -44,7 +44,7 @@ async function twoSitePlan() {
   const document = parse(
     (await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml")).planText,
   );
-  const { certificates: _certificates, ...spec } = document.spec;
+  const spec = { ...document.spec, certificates: "none" };
   spec.sites = spec.sites.slice(0, 2);
   spec.links = spec.links.slice(0, 1);
   spec.balancer.policy.primarySecondary = SITES;

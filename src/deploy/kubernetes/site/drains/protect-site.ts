@@ -13,7 +13,7 @@ import {
   unknownCondition,
 } from "../../kubernetes-object.ts";
 import type { PlanTurn } from "../../plan-turn.ts";
-import { placementKey } from "../apply-site.ts";
+import { placementKey } from "../../teams/placement.ts";
 import { gatewayCount } from "../gateways.ts";
 import type { DeployedSite } from "../objects.ts";
 import {

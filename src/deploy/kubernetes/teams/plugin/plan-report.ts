@@ -16,7 +16,13 @@ export interface PlanReport {
 const STALE_MS = 3 * HEARTBEAT_MS;
 const DECISIVE = ["Ready", "Applied"];
 /** Ready leaves out the applications, because they are often deployed only once the plan is ready. */
-const DECISIVE_IF_PRESENT = [...REQUIRED_FOR_READY, "Offered", "ApplicationsReady", "Published"];
+const DECISIVE_IF_PRESENT = [
+  ...REQUIRED_FOR_READY,
+  "Offered",
+  "ApplicationsReady",
+  "Published",
+  "SafeDefaults",
+];
 
 /** Returns why the status may no longer be true, or null if it is current. */
 function staleness({ metadata }: KubernetesObject, status: PlanResourceStatus, now: string): string | null {

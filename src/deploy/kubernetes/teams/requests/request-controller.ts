@@ -34,6 +34,7 @@ export interface RequestControllerOptions extends RequestContext {
   readonly namespace: WatchScope;
   readonly siteNamespace: string;
   readonly plans: Informer;
+  readonly withDefaults: (plan: KubernetesObject) => KubernetesObject;
 }
 
 const STEPS: {
@@ -152,7 +153,7 @@ export function startRequestController(options: RequestControllerOptions): Async
       isLate,
       runningMs,
       now: clock.wall(),
-      plan,
+      plan: options.withDefaults(plan),
       placement,
       signal,
     };

@@ -1,0 +1,209 @@
+// Runs the operator against a fake API server, and checks what a new plan gets and what an existing one keeps.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { test } from "node:test";
+import { parse } from "yaml";
+import {
+  kubernetesClient,
+  type ResourceKind,
+  resourcePath,
+} from "../../../src/deploy/kubernetes/api-client.ts";
+import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { planIdentity } from "../../../src/deploy/kubernetes/operator-identity.ts";
+import { runningPlan } from "../../../src/deploy/kubernetes/site/observed-pod.ts";
+import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
+import { TOKEN_HOLDER } from "../../../src/platform/certificates/holders.ts";
+import { newJoinToken, parseJoinToken } from "../../../src/platform/certificates/join-token.ts";
+import { componentUrl, withClientIdentity } from "../../../src/platform/certificates/tls-identity.ts";
+import { issueFromToken } from "../../../src/platform/certificates/token-certificates.ts";
+import { type Connector, requestJson, withConnector } from "../../../src/platform/protocols/http/client.ts";
+import { until } from "../../support/until.ts";
+import { startFakeApiServer } from "./fake-api-server.ts";
+import { applyObject, startOperator, waitForCondition } from "./operator-scenarios.ts";
+
+const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & { spec: object };
+const SITE = siteNamespaceName("shop", "ledger");
+const TOKEN = newJoinToken("ledger");
+const BACKED_UP = { backup: { external: true } };
+const EARLIER = { "outlast.dev/defaults": "0.1.0" };
+
+async function startCluster() {
+  const server = await startFakeApiServer();
+  const admin = kubernetesClient(server.connection);
+  const apply = (kind: ResourceKind, metadata: KubernetesObject["metadata"], more: object = {}) =>
+    applyObject(admin, { apiVersion: "v1", kind, metadata, ...more });
+  const setSecret = (purpose: string, key: string, text: string) =>
+    apply(
+      "Secret",
+      { name: `outlast-ledger-${purpose}`, namespace: "shop" },
+      { data: { [key]: btoa(text) } },
+    );
+  async function read(kind: ResourceKind, name: string): Promise<KubernetesObject | null> {
+    const { status, body } = await admin.get(
+      resourcePath(kind, SITE_NAMESPACE, name),
+      AbortSignal.timeout(10_000),
+    );
+    return status === 200 ? (body as KubernetesObject) : null;
+  }
+  await apply("ClusterRole", { name: "outlast-edit" });
+  await apply("Namespace", { name: "shop" });
+  await setSecret("east-west", "east-west.secret", "tunnel");
+  await apply(
+    "Service",
+    { name: `${SITE}-endpoint`, namespace: SITE_NAMESPACE },
+    { spec: { clusterIP: "10.96.0.9" } },
+  );
+  return {
+    admin,
+    apply,
+    read,
+    setToken: (text: string) => setSecret("certificates", "join-token", text),
+    start: (more: Parameters<typeof startOperator>[1] = {}) =>
+      startOperator(server.connection, { site: "paris", allow: ["load-balancer"], ...more }),
+    applyPlan: (spec: object = {}, annotations: Record<string, string> = {}) =>
+      applyObject(admin, {
+        ...example,
+        metadata: { name: "ledger", namespace: "shop", annotations },
+        spec: { ...example.spec, workload: { engine: "postgresql" }, ...spec },
+      }),
+    applied: (reason: string) => waitForCondition(admin, "ledger", "Applied", reason),
+    /** The settings of the plan that the site's pod gets. */
+    async podSettings() {
+      const plan = runningPlan((await read("StatefulSet", SITE)) ?? undefined, undefined);
+      return plan && [plan.certificates, plan.workload.databases];
+    },
+    tokenIn: async (secret: string) =>
+      atob(
+        ((await read("Secret", secret))?.["data"] as Record<string, string> | undefined)?.["join-token"] ??
+          "",
+      ),
+    async [Symbol.asyncDispose]() {
+      admin.close();
+      await server[Symbol.asyncDispose]();
+    },
+  };
+}
+
+test("a new plan starts nothing without its join token and a backup, and then runs user databases with TLS", async () => {
+  await using cluster = await startCluster();
+  await using _operator = cluster.start();
+  await cluster.applyPlan();
+  const { message } = await cluster.applied("SecretMissing");
+  assert.match(message, /generic outlast-ledger-certificates --namespace=shop --from-file=join-token/);
+  await cluster.setToken(newJoinToken("orders"));
+  assert.match((await cluster.applied("JoinTokenInvalid")).message, /belongs to the workload orders/);
+  await cluster.setToken(TOKEN);
+  await cluster.applied("NoBackupInPlan");
+  assert.equal(await cluster.read("PersistentVolumeClaim", SITE), null);
+  assert.equal(await cluster.podSettings(), null);
+
+  await cluster.applyPlan(BACKED_UP);
+  await cluster.applied("NoPodYet");
+  assert.deepEqual(await cluster.podSettings(), ["required", "yours"]);
+  assert.equal(await cluster.tokenIn(`${SITE}-certificates`), TOKEN);
+
+  const gateways = JSON.stringify(
+    await until("gateways", 10_000, () => cluster.read("StatefulSet", `${SITE}-gateway`)),
+  );
+  const mounted = [...gateways.matchAll(/"secretName":"([^"]+)"/g)].map(([, name]) => name);
+  assert.deepEqual(mounted, [`${SITE}-east-west`, `${SITE}-gateway-token`]);
+  const gatewayToken = await cluster.tokenIn(`${SITE}-gateway-token`);
+  assert.equal(parseJoinToken(gatewayToken, "ledger", "").kind, "gateway");
+
+  await cluster.setToken(gatewayToken);
+  assert.match((await cluster.applied("JoinTokenInvalid")).message, /gateway's token/);
+  await cluster.setToken(TOKEN);
+  await cluster.applied("NoPodYet");
+  await cluster.setToken(newJoinToken("ledger"));
+  assert.match((await cluster.applied("JoinTokenInvalid")).message, /not the token with which this site/);
+  assert.equal(await cluster.tokenIn(`${SITE}-certificates`), TOKEN);
+  assert.equal(await cluster.tokenIn(`${SITE}-gateway-token`), gatewayToken);
+});
+
+test("a plan that says so runs without TLS, and needs neither a token nor a grant", async () => {
+  await using cluster = await startCluster();
+  await using _operator = cluster.start();
+  await cluster.applyPlan({ ...BACKED_UP, certificates: "none" });
+  await cluster.applied("NoPodYet");
+  assert.deepEqual(await cluster.podSettings(), ["none", "yours"]);
+});
+
+test("a plan that is applied again over a claim has the defaults of that claim", async () => {
+  const labels = {
+    "app.kubernetes.io/managed-by": "outlast-operator",
+    "outlast.dev/plan": "ledger",
+    "outlast.dev/namespace": "shop",
+    "outlast.dev/site": "paris",
+  };
+  for (const [claimAnnotations, planAnnotations, settings] of [
+    [{}, {}, [undefined, undefined]],
+    [{ "outlast.dev/defaults": "secure" }, EARLIER, ["required", "yours"]],
+  ] as const) {
+    await using cluster = await startCluster();
+    const claim = { name: SITE, namespace: SITE_NAMESPACE, labels, annotations: claimAnnotations };
+    await cluster.apply("PersistentVolumeClaim", claim);
+    await cluster.setToken(TOKEN);
+    await using _operator = cluster.start();
+    await cluster.applyPlan({}, planAnnotations);
+    await cluster.applied("NoPodYet");
+    assert.deepEqual(await cluster.podSettings(), settings);
+  }
+});
+
+test("a cluster joins a workload of 0.1.0 with its values, and reports what the workload lacks", async () => {
+  await using cluster = await startCluster();
+  await using _operator = cluster.start();
+  await cluster.applyPlan();
+  assert.match((await cluster.applied("SecretMissing")).message, /outlast.dev\/defaults=0.1.0/);
+  await cluster.applyPlan({}, EARLIER);
+  await cluster.applied("NoPodYet");
+  assert.deepEqual(await cluster.podSettings(), [undefined, undefined]);
+  await waitForCondition(cluster.admin, "ledger", "SafeDefaults", "TlsMissing");
+  await cluster.applyPlan(
+    { certificates: "none", workload: { engine: "postgresql", databases: "yours" } },
+    EARLIER,
+  );
+  await waitForCondition(cluster.admin, "ledger", "SafeDefaults", "NoBackupInPlan");
+  assert.deepEqual(await cluster.podSettings(), ["none", "yours"]);
+});
+
+test("the operator reaches the sites with a certificate from the token, and never with its own without a grant", async () => {
+  const token = parseJoinToken(TOKEN, "ledger", "");
+  assert.ok(token.kind === "site");
+  const pems = await issueFromToken(token, TOKEN_HOLDER, new Date(Date.now() + 60_000));
+  const tls = { ca: pems.authority, cert: pems.certificate, key: pems.key, requestCert: true };
+  await using agent = createServer(tls, (_, response) => response.setHeader("connection", "close").end("{}"));
+  await once(agent.listen(0, "127.0.0.1"), "listening");
+  const { port } = agent.address() as AddressInfo;
+  const direct: Connector = async (target) => {
+    const socket = connect(target);
+    await once(socket, "connect");
+    return socket;
+  };
+  let outcome = "";
+  await using cluster = await startCluster();
+  await using _operator = cluster.start({
+    async askBalancers(plan, signal) {
+      outcome = await planIdentity(plan, "/nonexistent", new Date())
+        .then((identity) =>
+          withClientIdentity(identity, () =>
+            withConnector(direct, () => requestJson(componentUrl("127.0.0.1", port), signal)),
+          ),
+        )
+        .then(({ status }) => `HTTP ${status}`, String);
+      return { problems: [], warnings: [] };
+    },
+  });
+  await cluster.applyPlan(BACKED_UP);
+  await cluster.applied("SecretMissing");
+  assert.match(outcome, /has not read the plan's join token/);
+  await cluster.setToken(TOKEN);
+  await cluster.applied("NoPodYet");
+  assert.equal(outcome, "HTTP 200");
+  // The site's pod has `certificates: required` by now, which must not count as an earlier use of the grant.
+  await cluster.applyPlan({ ...BACKED_UP, certificates: "required" });
+  await waitForCondition(cluster.admin, "ledger", "Permitted", "NotPermitted");
+});
