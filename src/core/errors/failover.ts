@@ -59,7 +59,7 @@ export const FAILOVER_ERRORS = {
     meaning:
       "The site's agent answers, but its database does not. The agent keeps trying to restart a database that has exited.",
     remedy:
-      "Fix the error in member.log in the agent's data directory. If it cannot be repaired, run 'outlast failover --reason TEXT' for the primary, or 'outlast reinitialise SITE --reason TEXT' for a standby.",
+      "Fix the error in member.log in the agent's data directory. If it cannot be repaired, run 'outlast failover --depose-primary --reason TEXT' for the primary, or 'outlast reinitialise SITE --reason TEXT' for a standby.",
   },
   DATA_LOSS_UNREVIEWED: {
     exitCodes: [1],

@@ -51,9 +51,9 @@ function corruptPageProblems({ site, member: { observed }, recovery }: AgentStat
   ];
 }
 
-/** A primary that answers too slowly may still renew its lease, and a failover without a reason is then refused. */
+/** A primary that answers too slowly may still renew its lease, and a failover without --depose-primary is then refused. */
 const lastResort = (site: string, isPrimary: boolean): string =>
-  `run 'outlast ${isPrimary ? "failover" : `reinitialise ${site}`} --reason TEXT'`;
+  `run 'outlast ${isPrimary ? "failover --depose-primary" : `reinitialise ${site}`} --reason TEXT'`;
 
 /** These are warnings because the conditions already count the site as missing. */
 function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[] {

@@ -15,5 +15,8 @@ test("the remedy for a database that does not answer suits the site's role, and 
     const status = { ...response.status, value: { ...value, member } };
     return stateProblems([{ ...response, status }], site, false)[0]?.remedy.match(/'outlast (.*)'/)?.[1];
   });
-  assert.deepEqual(commands, ["failover --reason TEXT", "reinitialise london --reason TEXT"]);
+  assert.deepEqual(commands, [
+    "failover --depose-primary --reason TEXT",
+    "reinitialise london --reason TEXT",
+  ]);
 });
