@@ -121,6 +121,8 @@ export const historyEntrySchema = z.object({
   reallyLost: z.object({ transactions: z.int(), words: z.string() }).nullable(),
   /** Why `reallyLost` is null for a change of primary. Earlier releases omit it. */
   lossUnknownBecause: z.string().optional(),
+  /** The unlogged tables that had rows and were not expendable. Absent if there were none. */
+  emptiedTables: z.array(z.string()).readonly().optional(),
   /** The failover is known to have lost more than the RPO objective allows, and nobody has run `outlast review`. */
   needsReview: z.boolean().optional(),
   steps: z.array(z.object({ step: z.string(), what: z.string(), by: z.string() })).readonly(),

@@ -96,6 +96,7 @@ export function formatFailoverHistory(items: readonly AgentHistoryEntry[]): stri
       ...(entry.because === null ? [] : [`  outcome: ${entry.because}`]),
       ...(entry.predictedLoss === null ? [] : [`  predicted data loss: ${entry.predictedLoss.words}`]),
       ...(actualLoss === null ? [] : [`  actual data loss: ${actualLoss}`]),
+      ...(entry.emptiedTables === undefined ? [] : [`  emptied: ${entry.emptiedTables.join(", ")}`]),
       ...(entry.needsReview === true
         ? ["  the loss exceeds the RPO objective, and awaits 'outlast review'"]
         : []),

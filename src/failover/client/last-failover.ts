@@ -37,15 +37,21 @@ export function lastFailoverOf(items: readonly AgentHistoryEntry[], epoch: numbe
   return { epoch, lostWrites, message: actualLossLabel(entry) ?? "unknown" };
 }
 
+function describeKnownLoss({ reallyLost, predictedLoss, emptiedTables }: AgentHistoryEntry): string {
+  if (emptiedTables === undefined) return `${(reallyLost ?? predictedLoss)?.words}`;
+  const emptied = `it emptied the unlogged ${emptiedTables.join(", ")}`;
+  return reallyLost === null ? emptied : `${emptied}, and ${reallyLost.words}`;
+}
+
 /** Pure. */
 export const unreviewedLosses = (items: readonly AgentHistoryEntry[], location: string): ExternalProblem[] =>
   items
     .filter(({ needsReview }) => needsReview === true)
-    .map(({ epoch, reallyLost, predictedLoss }) => ({
+    .map((entry) => ({
       location,
       definite: true,
       code: "DATA_LOSS_UNREVIEWED",
-      cause: `the failover to epoch ${epoch} lost more than the RPO objective allows: ${(reallyLost ?? predictedLoss)?.words}`,
+      cause: `the failover to epoch ${entry.epoch} lost more than the RPO objective allows: ${describeKnownLoss(entry)}`,
       remedy:
         "see 'outlast history' and recover the writes that you need, then run 'outlast review --reason TEXT'",
     }));

@@ -76,6 +76,30 @@ test("after a failover that accepted a loss, a reseed sets the data aside, but n
   assert.deepEqual(await stepsAfter(4, /member-before-1 is kept too/), []);
 });
 
+test("a reseed sets the data aside if some commits did not wait for a standby, even before the epoch opens", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "outlast-kept-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const stepsWith = (view: object) =>
+    stepsOfFailedClone(false, false, {
+      spec: { name: "paris", members: [{ name: "london" }], memberDirectory: join(directory, "member") },
+      state: () => ({ view }),
+      readOpenedEpochs: async () => [],
+    });
+  const epoch = { epoch: 3, acceptedLoss: null };
+  for (const [name, steps] of [
+    ["role app", ["notice", "set aside"]],
+    ["table shop.public.carts", []],
+  ] as const) {
+    const unprotected = [name];
+    assert.deepEqual(
+      await stepsWith({ epoch: { value: { ...epoch, phase: "opened", unprotected } } }),
+      steps,
+    );
+    const opened = { value: { epoch: 2, unprotected } };
+    assert.deepEqual(await stepsWith({ epoch: { value: { ...epoch, phase: "promoting" } }, opened }), steps);
+  }
+});
+
 test("a standby that seemed to hold a prefix but had to be rewound reports its divergent transactions", async () => {
   async function attachmentAfter(followResult: object, hasOtherRows = false, local = {}) {
     const { signal } = new AbortController();

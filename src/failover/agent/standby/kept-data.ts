@@ -2,6 +2,7 @@
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Engine, MemberSpec } from "../../../engines/contracts/engine.ts";
 import { listKeptDirectories } from "../../../engines/shared/clone-space.ts";
+import { splitUnprotected } from "../../state-machine/data-loss/failover-loss.ts";
 import { isUncheckedVoter } from "../../state-machine/restarted-primary.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { EpochOpenedRecord } from "../../state-machine/workflows/history-records.ts";
@@ -48,6 +49,12 @@ export interface KeptData {
   }>;
 }
 
+type MissedFailover = Pick<EpochOpenedRecord, "acceptedLoss" | "unprotected">;
+
+/** Such commits can be left behind although nobody had to accept a loss. */
+const hadAsynchronousCommits = ({ unprotected }: MissedFailover): boolean =>
+  splitUnprotected(unprotected).committers.length > 0;
+
 export function keptData(options: KeptDataOptions): KeptData {
   const { engine, member, metadataFile, spec } = options;
 
@@ -58,13 +65,16 @@ export function keptData(options: KeptDataOptions): KeptData {
   const isUnchecked = (): boolean => isUncheckedVoter(options.state(), lastEpoch());
 
   /** The failovers since this site's last epoch that may have left acknowledged commits behind. */
-  async function missedLossyFailovers(): Promise<Pick<EpochOpenedRecord, "acceptedLoss">[]> {
-    const current = options.state().view?.epoch?.value;
+  async function missedLossyFailovers(): Promise<MissedFailover[]> {
+    const { view } = options.state();
+    const current = view?.epoch?.value;
     if (current === undefined || current.epoch <= lastEpoch()) return [];
     const opened =
       (await options.readOpenedEpochs()) ?? options.requests.notYet("the consensus store does not answer");
-    return [...opened, current].filter(
-      ({ epoch, acceptedLoss }) => epoch > lastEpoch() && acceptedLoss !== null,
+    // An epoch's record gets the names only when it opens, and it may need this site to open.
+    const unprotected = current.phase === "opened" ? current.unprotected : view?.opened?.value.unprotected;
+    return [...opened, { ...current, unprotected }].filter(
+      (each) => each.epoch > lastEpoch() && (each.acceptedLoss !== null || hadAsynchronousCommits(each)),
     );
   }
 
@@ -121,9 +131,9 @@ export function keptData(options: KeptDataOptions): KeptData {
     async beforeRewind() {
       const { mayHaveDivergentData: keepsData } = metadataFile.current();
       if (keepsData) await noteDivergence();
-      // An automatic failover stays within the RPO objective, so the log that a rewind saves is enough.
+      // A loss that the agents accept is within the RPO objective, so the log that a rewind saves is enough.
       const keepsUnlistedWrites = (await missedLossyFailovers()).some(
-        ({ acceptedLoss }) => acceptedLoss !== null && acceptedLoss.by !== AUTOMATIC_REQUESTER,
+        (each) => hadAsynchronousCommits(each) || each.acceptedLoss?.by !== AUTOMATIC_REQUESTER,
       );
       return {
         keepsData,

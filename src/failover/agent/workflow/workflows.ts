@@ -238,6 +238,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     const failovers = failoverHistory({
       ...history,
       awaitsApplication: options.plan.policy.hasApplicationStarted !== undefined,
+      emptiesTables: options.fullPlan.workload.engine === "postgresql",
       workflows: workflows.map(({ value }) => value),
     });
     const entries = [...failovers, ...routineOperations];

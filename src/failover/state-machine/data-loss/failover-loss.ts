@@ -215,13 +215,21 @@ export function describeUncheckedRestart(uncheckedVoters: readonly string[]): st
 export const describeRestartedVoters = (voters: readonly string[]): string =>
   `${voters.join(", ")} restarted and had not caught up with the primary before it failed, so a rollback to a snapshot cannot be ruled out; if no disk was rolled back, every acknowledged write is kept`;
 
+/** Splits the names of `SynchronousSet.unprotected`. The committers are roles, databases and subscriptions. */
+export function splitUnprotected(names: readonly string[] = []): { tables: string[]; committers: string[] } {
+  const tables = names.filter((name) => name.startsWith("table "));
+  return { tables, committers: names.filter((name) => !tables.includes(name)) };
+}
+
+/** Precedes the tables in the text of `describeUnprotected`. */
+export const UNPROTECTED_ROWS = "replication does not protect the rows of";
+
 /** Takes the names of `SynchronousSet.unprotected`. */
 export function describeUnprotected(names: readonly string[]): string {
-  const tables = names.filter((name) => name.startsWith("table "));
-  const committers = names.filter((name) => !tables.includes(name));
+  const { tables, committers } = splitUnprotected(names);
   return [
     ...(committers.length === 0 ? [] : [`commits of ${committers.join(", ")} do not wait for a standby`]),
-    ...(tables.length === 0 ? [] : [`replication does not protect the rows of ${tables.join(", ")}`]),
+    ...(tables.length === 0 ? [] : [`${UNPROTECTED_ROWS} ${tables.join(", ")}`]),
   ].join(", and ");
 }
 

@@ -3,7 +3,7 @@
 // A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
 // rollback can look like a crash. The count is therefore a lower bound, and a count of 0 proves nothing by itself.
 import { formatPlural } from "../../../core/text/quantities.ts";
-import { describeUnprotected } from "../data-loss/failover-loss.ts";
+import { describeUnprotected, splitUnprotected } from "../data-loss/failover-loss.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 
 export interface LossFinding {
@@ -109,7 +109,7 @@ export function actualLossOf(
   const isLossExpected = !hasAllWrites || acceptedLoss !== null || restartedVoters !== undefined;
   const transactions = formatPlural(divergentMin, "transaction");
   if (divergentMin > 0)
-    return isLossExpected || unprotected !== undefined
+    return isLossExpected || splitUnprotected(unprotected).committers.length > 0
       ? countedLoss(
           divergentMin,
           `at least ${transactions} existed only on ${from}, and any of them may have been acknowledged to a client: ${what}`,

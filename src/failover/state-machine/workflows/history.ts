@@ -16,6 +16,7 @@ import {
   describeRestartedVoters,
   describeUncheckedRestart,
   describeUnprotected,
+  splitUnprotected,
 } from "../data-loss/failover-loss.ts";
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import {
@@ -51,6 +52,8 @@ export interface FailoverHistoryEntry extends LossFinding {
     readonly bytes: number | null;
     readonly words: string;
   } | null;
+  /** The unlogged tables that had rows and were not expendable. Absent if there were none. */
+  readonly emptiedTables?: readonly string[];
   readonly steps: readonly { readonly step: string; readonly what: string; readonly by: string }[];
 }
 
@@ -60,6 +63,8 @@ export interface FailoverHistoryRecords {
   readonly rejoins: readonly RejoinRecord[];
   /** The application starts only after its epoch has opened. */
   readonly awaitsApplication?: boolean;
+  /** Every new epoch empties the unprotected tables, as with PostgreSQL's unlogged tables. */
+  readonly emptiesTables?: boolean;
   readonly applicationStarts?: readonly ApplicationStartRecord[];
   readonly forcedRecoveries?: readonly ForcedRecovery[];
 }
@@ -81,6 +86,7 @@ export function failoverHistory({
   openedEpochs,
   rejoins,
   awaitsApplication = false,
+  emptiesTables = false,
   applicationStarts = [],
   forcedRecoveries = [],
 }: FailoverHistoryRecords): FailoverHistoryEntry[] {
@@ -122,9 +128,11 @@ export function failoverHistory({
     return withRejoins(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
   });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
-  const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
-    awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)) : entry,
-  );
+  const entries = [...automaticEntries, ...workflowEntries]
+    .map((entry) => (emptiesTables ? withEmptiedTables(entry, epochs) : entry))
+    .map((entry) =>
+      awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)) : entry,
+    );
   return [...entries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
@@ -154,6 +162,14 @@ function withUnprotectedWrites(
   if (change?.unprotected === undefined || entry.predictedLoss?.ms !== 0) return entry;
   const words = `unknown: ${describeUnprotected(change.unprotected)}`;
   return { ...entry, predictedLoss: { ms: null, bytes: null, words } };
+}
+
+function withEmptiedTables(
+  entry: FailoverHistoryEntry,
+  epochs: readonly EpochChange[],
+): FailoverHistoryEntry {
+  const { tables } = splitUnprotected(epochs.find(({ epoch }) => epoch === entry.epoch)?.unprotected);
+  return tables.length === 0 ? entry : { ...entry, emptiedTables: tables };
 }
 
 /** A restarted site may have been rolled back, which at most the unchecked voters can show (restarted-primary.ts). */

@@ -72,3 +72,32 @@ test("a review covers the epochs that it names, and is listed with its author an
     why: "orders entered again",
   });
 });
+
+function failoverWith(unprotected: string[], emptiesTables: boolean, rpoMs: number, divergent = 0) {
+  const entries = failoverHistory({
+    workflows: [],
+    openedEpochs: [
+      { epoch: 1, at: at(0), from: null, to: "paris", acceptedLoss: null },
+      { epoch: 2, at: at(2), from: "paris", to: "london", acceptedLoss: null, unprotected },
+    ],
+    rejoins: [{ site: "paris", epoch: 2, at: at(3), divergent, what: "rewound" }],
+    emptiesTables,
+  });
+  return withLossReviews(entries, [], rpoMs).at(-1) ?? assert.fail();
+}
+
+test("an emptied table needs a review whatever the objective, because its rows may have any age", () => {
+  for (const rpoMs of [0, 5_000])
+    assert.partialDeepStrictEqual(failoverWith(["role app", "table shop.public.carts"], true, rpoMs), {
+      needsReview: true,
+      emptiedTables: ["table shop.public.carts"],
+    });
+  assert.equal(failoverWith(["role app"], true, 0).needsReview, undefined);
+  assert.equal(failoverWith(["table shop.carts"], false, 0).needsReview, undefined);
+});
+
+test("an unprotected table does not turn a commit in progress into a known loss", () => {
+  const { reallyLost, needsReview } = failoverWith(["table shop.carts"], false, 0, 1);
+  assert.deepEqual([reallyLost, needsReview], [null, undefined]);
+  assert.equal(failoverWith(["role app", "table shop.carts"], false, 0, 1).needsReview, true);
+});

@@ -5,10 +5,11 @@ import { AUTOMATIC_REQUESTER } from "./steps.ts";
 
 /**
  * A loss is known if the old primary's log was seen to be ahead, or a rejoin has counted transactions. Neither happens for
- * commits that still waited for a standby, because those were never acknowledged (actual-loss.ts).
+ * commits that still waited for a standby, because those were never acknowledged (actual-loss.ts). The rows of an
+ * emptied table may have any age, so their loss exceeds every objective.
  */
 function isKnownLossBeyond(
-  { epoch, by, predictedLoss, reallyLost }: AgentHistoryEntry,
+  { epoch, by, predictedLoss, reallyLost, emptiedTables }: AgentHistoryEntry,
   rpoObjectiveMs: number,
 ): boolean {
   const isKnown = (reallyLost?.transactions ?? predictedLoss?.bytes ?? 0) > 0;
@@ -16,7 +17,7 @@ function isKnownLossBeyond(
   const isWithin =
     rpoObjectiveMs > 0 &&
     (predictedLoss?.ms == null ? by === AUTOMATIC_REQUESTER : predictedLoss.ms <= rpoObjectiveMs);
-  return epoch !== null && isKnown && !isWithin;
+  return epoch !== null && (emptiedTables !== undefined || (isKnown && !isWithin));
 }
 
 const reviewEntry = ({ epochs, at, by, person, reason }: LossReviewRecord): AgentHistoryEntry => ({
