@@ -5,7 +5,9 @@ import {
   examplePostgresPlan,
   silentResponse,
   siteResponse,
+  withEpochRecord,
 } from "../../../../../test/failover/status/example-responses.ts";
+import { unprotectedProblems } from "../../../../failover/agent/lease/unprotected-writes.ts";
 import { aggregateStatus } from "../../../../strategies/status.ts";
 import { isBeingDrained, whySiteIsNeeded } from "./eviction.ts";
 
@@ -61,4 +63,24 @@ test("a standby whose cordon fails its start check may be evicted while the othe
   assert.deepEqual(reasons({ ...status, sites }), ["NoRedundancy", "NoRedundancy", undefined]);
   const lagging = sites.map((each) => (each.site === "frankfurt" ? { ...each, data: "no" as const } : each));
   assert.equal(whySiteIsNeeded("london", { ...status, sites: lagging })?.reason, "NoRedundancy");
+});
+
+test("an unknown RPO holds up only the eviction of a primary with unprotected tables", () => {
+  const reasonsWith = (unprotected: string[], ...others: ReturnType<typeof unprotectedProblems>) => {
+    const readiness = { ageMs: 0, problems: [...unprotectedProblems(unprotected, []), ...others] };
+    const responses = EXAMPLE_SITES.map((site) =>
+      siteResponse(site, { ...withEpochRecord({ unprotected }), ...(site === "paris" ? { readiness } : {}) }),
+    );
+    return reasons({ ...aggregateStatus(plan, responses, { wall: "2026-01-01T00:00:00Z" }), survives: [] });
+  };
+  assert.deepEqual(reasonsWith(["role app", "subscription feed"]), [undefined, undefined, undefined]);
+  assert.deepEqual(reasonsWith(["role app", "table shop.carts"]), ["NoRedundancy", undefined, undefined]);
+  const doubt = {
+    code: "CHECK_FAILED",
+    severity: "warning",
+    cause: "",
+    remedy: "",
+    unverified: true,
+  } as const;
+  assert.deepEqual(reasonsWith(["role app"], doubt), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
 });

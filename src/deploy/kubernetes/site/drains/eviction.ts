@@ -3,6 +3,8 @@
 //
 // A budget counts only one cluster's pods, but a quorum spans clusters. An evicted primary switches over before it stops.
 import * as z from "zod";
+import { UNPROTECTED_ROWS } from "../../../../failover/state-machine/data-loss/failover-loss.ts";
+import { RPO_UNKNOWN } from "../../../../failover/status/conditions.ts";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import {
   type ConditionState,
@@ -13,6 +15,23 @@ import {
 } from "../../kubernetes-object.ts";
 import { type DeployedSite, type PodRole, podSelector, siteMetadata } from "../objects.ts";
 import { GATEWAY_SUFFIX } from "../gateways.ts";
+
+/**
+ * Unprotected writes leave the health unknown for as long as they exist, so waiting does not help. A switchover replicates
+ * asynchronous commits first, but may empty the primary's unprotected tables.
+ */
+function isHealthyExceptForRpo(site: string, status: WorkloadStatus): boolean {
+  const unknownRpo = status.conditions.find(({ reason }) => reason === RPO_UNKNOWN);
+  if (status.asPromised === false || unknownRpo === undefined) return false;
+  if (status.primary === site && unknownRpo.message.includes(UNPROTECTED_ROWS)) return false;
+  return (
+    status.conditions.every((each) => each === unknownRpo || each.status === "True") &&
+    status.survives.every(({ now, promised }) => now >= promised) &&
+    status.sites.every(({ problems }) =>
+      problems.every(({ code, unverified }) => unverified !== true || code === "RPO_UNKNOWN"),
+    )
+  );
+}
 
 /** Returns why the workload needs the site now, or null if it can spare it. A null status is unknown. */
 export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): ConditionState | null {
@@ -38,8 +57,9 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
     status.sites.some(
       (each) => each.site === site && each.problems?.some(({ code }) => code === causedByDrain),
     );
+  const isHealthy = status.asPromised === true || isHealthyExceptForRpo(site, status);
   // Some plans never tolerate the loss of a site. Waiting cannot make them healthier than their objectives.
-  if (!toleratesLoss && !((status.asPromised === true || lacksApplication) && silentSites.length === 0))
+  if (!toleratesLoss && !((isHealthy || lacksApplication) && silentSites.length === 0))
     return falseCondition(
       "NoRedundancy",
       `the workload would not survive the loss of a site now${silentSites.length === 0 ? "" : `: no response from ${silentSites.join(", ")}`}`,
