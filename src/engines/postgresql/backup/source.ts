@@ -60,7 +60,8 @@ const FACTS = `select (select system_identifier::text from pg_control_system()) 
   extract(epoch from pg_postmaster_start_time())::text as "startedAt",
   (select setting::int from pg_settings where name = 'wal_segment_size') as "segmentBytes",
   current_setting('max_slot_wal_keep_size') = '-1' and not exists (select from pg_stat_activity
-    where usename = '${AGENT_ROLE}' and usename <> session_user and datname = '${OUTLAST_DATABASE}') as "keepsWithoutEnd",
+    where usename = '${AGENT_ROLE}' and datname = '${OUTLAST_DATABASE}' and application_name = 'outlast'
+      and pid <> pg_backend_pid()) as "keepsWithoutEnd",
   current_setting('data_checksums') = 'on' as checksums,
   coalesce(current_setting('summarize_wal', true) = 'on', false) as summarizes,
   (select coalesce(json_agg(json_build_object('oid', oid::text, 'location', pg_tablespace_location(oid))), '[]')

@@ -3,7 +3,12 @@ import { test } from "node:test";
 import type { BackupRecord } from "../../../core/backup.ts";
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
-import { dueBackupWork, refuseUnreachableRpo, type BackupScheduleRules } from "./due-work.ts";
+import {
+  dueBackupWork,
+  refuseUnreachableRpo,
+  restoreTestRetryMs,
+  type BackupScheduleRules,
+} from "./due-work.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 
 const rules: BackupScheduleRules = {
@@ -166,4 +171,12 @@ test("statements in the binlog after the last base backup call for another one, 
     [reasonAt("10:14:00", 150), reasonAt("10:15:00", 50), reasonAt("10:15:00", 150, 120_000)],
     [null, null, null],
   );
+});
+
+test("the delay after a failed restore test doubles, up to six hours or the interval between tests", () => {
+  const minutes = (everyMs: number) =>
+    [1, 2, 3, 8, 5_000].map((failures) => restoreTestRetryMs(failures, 300_000, everyMs) / 60_000);
+  assert.deepEqual(minutes(604_800_000), [5, 10, 20, 360, 360]);
+  assert.deepEqual(minutes(900_000), [5, 10, 15, 15, 15]);
+  assert.deepEqual(minutes(60_000), [5, 5, 5, 5, 5]);
 });

@@ -127,6 +127,12 @@ export function dueBackupWork(
   };
 }
 
+const TEST_RETRY_MAX_MS = 21_600_000;
+
+/** Returns the delay after `failures` >= 1 consecutive failed restore tests. `everyMs` is the interval between tests that pass. */
+export const restoreTestRetryMs = (failures: number, firstMs: number, everyMs: number): number =>
+  Math.max(firstMs, Math.min(firstMs * 2 ** (failures - 1), everyMs, TEST_RETRY_MAX_MS));
+
 /** If the next backup is at least this far away, the current one may take a few minutes longer than usual. */
 const UNHURRIED_INTERVAL_MS = 1_800_000;
 /** A session that keeps logging statements must not cause one base backup after another. The factor is of a backup's duration. */

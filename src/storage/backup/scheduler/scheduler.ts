@@ -10,7 +10,12 @@ import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import type { AnyBackupDriver, BackupContext } from "../../../engines/backup/contract.ts";
 import { chooseBackup } from "../catalogue/catalogue.ts";
 import { missingRowsProblems } from "../catalogue/problems.ts";
-import { dueBackupWork, oldestNeededPosition, type BackupScheduleRules } from "./due-work.ts";
+import {
+  dueBackupWork,
+  oldestNeededPosition,
+  restoreTestRetryMs,
+  type BackupScheduleRules,
+} from "./due-work.ts";
 import { otherClusterWarning } from "../../../engines/backup/coverage.ts";
 import { holdsSpool } from "../../../engines/backup/work-directory.ts";
 import { withPartialCatalogue } from "../catalogue/partial-catalogue.ts";
@@ -43,7 +48,7 @@ export interface BackupSchedulerTask extends BackupContext {
 
 /** The retry interval after a failure, and while another scheduler is active. */
 const RETRY_MS = 10_000;
-/** The retry interval after a failed backup or restore test, both of which are expensive. */
+/** The retry interval after a failed backup or a first failed restore test, both of which are expensive. */
 const WORK_RETRY_MS = 300_000;
 /** The retry interval if the repository caused that failure, for example because it was locked. */
 const REPOSITORY_RETRY_MS = 60_000;
@@ -180,22 +185,41 @@ const isRepositoryError = (cause: unknown): boolean =>
 
 /**
  * Base backups and restore tests run concurrently with archiving, but one at a time because each puts load on the host.
+ * A failed restore test stays due, so it delays only the next test. Otherwise no other work would get its turn.
  */
-function workSlot({ clock, progress }: BackupSchedulerTask) {
+function workSlot({ clock, progress, rules }: BackupSchedulerTask) {
   let running: Promise<void> | null = null;
   let notBeforeMs = 0;
+  let testNotBeforeMs = 0;
+  let testFailures = 0;
+  function start(job: Promise<unknown>, signal: AbortSignal, onFailure: (retryMs: number) => void): void {
+    running = job
+      .catch((cause: unknown) => {
+        if (signal.aborted) return;
+        progress(failureMessage(cause));
+        onFailure(isRepositoryError(cause) ? REPOSITORY_RETRY_MS : WORK_RETRY_MS);
+      })
+      .then(() => {
+        running = null;
+      });
+  }
   return {
     isFree: () => running === null && clock.nowMs() >= notBeforeMs,
+    mayTest: () => clock.nowMs() >= testNotBeforeMs,
     begin(job: Promise<unknown>, signal: AbortSignal): void {
-      running = job
-        .catch((cause: unknown) => {
-          if (signal.aborted) return;
-          progress(failureMessage(cause));
-          notBeforeMs = clock.nowMs() + (isRepositoryError(cause) ? REPOSITORY_RETRY_MS : WORK_RETRY_MS);
-        })
-        .then(() => {
-          running = null;
-        });
+      start(job, signal, (retryMs) => {
+        notBeforeMs = clock.nowMs() + retryMs;
+      });
+    },
+    beginTest(job: Promise<unknown>, signal: AbortSignal): void {
+      const passed = job.then(() => {
+        testFailures = 0;
+      });
+      start(passed, signal, (retryMs) => {
+        testFailures += 1;
+        testNotBeforeMs =
+          clock.nowMs() + restoreTestRetryMs(testFailures, retryMs, rules.proof?.everyMs ?? 0);
+      });
     },
     ended: () => running ?? Promise.resolve(),
   };
@@ -234,18 +258,16 @@ async function runWhileActive(
     const isDataReadDue = rules.verifiesData === true && dataPart !== lastDataPart;
     const isRetentionDue = (due.toDelete.length > 0 || isPruneDue) && clock.nowMs() >= retentionNotBeforeMs;
     const isLossSearchDue = clock.nowMs() - searchedMs >= LOSS_SEARCH_INTERVAL_MS;
+    const isRestoreTestDue = due.isRestoreTestDue && work.mayTest();
     return {
       ...due,
+      isRestoreTestDue,
       expires: isRetentionDue,
       searches: isLossSearchDue,
       dataPartToRead: isDataReadDue ? dataPart : null,
       awaitsFirstTest: rules.proof !== null && records.every(({ kind }) => kind === "log"),
       isDue:
-        due.backupReason !== null ||
-        due.isRestoreTestDue ||
-        isRetentionDue ||
-        isLossSearchDue ||
-        isDataReadDue,
+        due.backupReason !== null || isRestoreTestDue || isRetentionDue || isLossSearchDue || isDataReadDue,
     };
   }
 
@@ -269,15 +291,10 @@ async function runWhileActive(
         if (isLost) records = await repository.records(workload, signal);
       };
       work.begin(repairAfterDataLoss(task).then(reread), signal);
-    } else if (due.isRestoreTestDue)
-      work.begin(
-        testLatestBackup(
-          task,
-          records.filter((record) => record.cluster === cluster),
-        ),
-        signal,
-      );
-    else if (due.dataPartToRead !== null) {
+    } else if (due.isRestoreTestDue) {
+      const clusterRecords = records.filter((record) => record.cluster === cluster);
+      work.beginTest(testLatestBackup(task, clusterRecords), signal);
+    } else if (due.dataPartToRead !== null) {
       lastDataPart = due.dataPartToRead;
       progress(`reading part ${lastDataPart} of the repository's data`);
       work.begin(verifyRepository(repository, lastDataPart, signal, progress), signal);
