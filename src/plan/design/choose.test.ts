@@ -5,6 +5,7 @@ import { parse } from "yaml";
 import { strategyOf } from "../../strategies/table.ts";
 import { passesCheck } from "../analysis/analyse.ts";
 import { parsePlan } from "../parse.ts";
+import { withBackups } from "./commented-plan.ts";
 import { choosePlan } from "./choose.ts";
 import { type InitReport, noPlanError, planText, reportLines } from "./describe-choice.ts";
 import { pairsOf } from "./distances.ts";
@@ -88,7 +89,7 @@ test("every plan that is written passes a strict check, and states what was aske
       assert.ok(passesCheck(analysis, true), JSON.stringify(analysis.findings));
       assert.ok(analysis.plan !== null);
       const { plan, explanation } = analysis;
-      assert.deepEqual(plan, chosen.plan);
+      assert.deepEqual(plan, withBackups(chosen.plan));
       assert.ok(plan.strategy.whenReplicaLost !== "continue" || options.allowUnprotectedWrites);
       assert.deepEqual([variantOf(plan), plan.workload.engine], [chosen.id, requirements.engine]);
       assert.deepEqual(plan.objectives.at(-1), requirements.objective);
@@ -219,7 +220,7 @@ test("text from a database stays in the comments", async () => {
     missing: [hostile],
   } as const;
   const text = planText(report.chosen, { ...report, survey });
-  assert.deepEqual(parsePlan(text, "plan.yaml"), { plan: report.chosen.plan, findings: [] });
+  assert.deepEqual(parsePlan(text, "plan.yaml"), { plan: withBackups(report.chosen.plan), findings: [] });
   assert.doesNotMatch(reportLines({ ...report, survey }).join(""), /\p{C}/u);
 });
 

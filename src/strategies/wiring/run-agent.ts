@@ -11,6 +11,7 @@ import { hasUserDatabases, type Plan, usesEnginePassword } from "../../core/plan
 import { versionForData } from "../../engines/shared/data-version.ts";
 import { whenAborted } from "../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { listDirectory } from "../../platform/runtime/files/files.ts";
 import { type Log, logStarted } from "../../platform/runtime/log.ts";
 import { outlastCommand, runCommand } from "../../platform/runtime/process.ts";
 import { type ServiceManager, serviceManager } from "../../platform/runtime/service-manager.ts";
@@ -84,10 +85,11 @@ export async function runSiteAgent(
 /** A new site runs in clear text only if the plan says so, or if it joins a workload that does. Throws JOIN_TOKEN_MISSING. */
 async function refuseUnaskedClearText(
   plan: Plan,
-  { site, file, certificates }: AgentSettings,
+  { site, file, data, certificates }: AgentSettings,
   signal: AbortSignal,
 ): Promise<void> {
   if (plan.certificates === "none" || plan.eastWest !== undefined) return;
+  if ((await listDirectory(data)).includes("member")) return;
   if ((await findRunningSites(plan, site, null, signal)).some(({ kind }) => kind === "clear text")) return;
   throw missingJoinToken(
     "a new site needs a join token, unless it joins sites that run in clear text",
