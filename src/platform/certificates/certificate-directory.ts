@@ -160,13 +160,17 @@ export async function writeCertificatePems(directory: string, pems: CertificateP
 }
 
 /** Writes the files common to all holders (the user CA and the CRLs), and returns whether any changed. */
-export async function writeSharedTrustFiles(directory: string, shared: SharedTrustFiles): Promise<boolean> {
+export async function writeSharedTrustFiles(
+  directory: string,
+  shared: SharedTrustFiles,
+  mode = OWNER_ONLY,
+): Promise<boolean> {
   let changed = false;
   for (const [name, content] of Object.entries(shared)) {
     const path = join(directory, name);
     if ((await readBytes(path))?.equals(content) === true) continue;
     await makeDirectory(directory, OWNER_ONLY_DIRECTORY);
-    await writeFileAtomic(path, content); // They are public, and the services need not run as this user.
+    await writeFileAtomic(path, content, mode);
     changed = true;
   }
   return changed;

@@ -12,6 +12,9 @@ import {
 import { certificateHolders } from "./holders.ts";
 import { listUserHolders } from "./users.ts";
 
+/** The files are public, and root writes them for services that run as another user. */
+const READABLE_BY_SERVICES = 0o644;
+
 export interface CertificateDirectories {
   readonly plan: RoutingPlan;
   /** The directory with all holders' files. */
@@ -39,7 +42,8 @@ export async function distributeTrustFiles({
   };
   const present = Object.entries(files).filter((file): file is [string, Buffer] => file[1] !== null);
   let changed =
-    tokenCa !== undefined && (await writeSharedTrustFiles(directory, Object.fromEntries(present)));
+    tokenCa !== undefined &&
+    (await writeSharedTrustFiles(directory, Object.fromEntries(present), READABLE_BY_SERVICES));
   for (const holder of [...certificateHolders(plan), ...(await listUserHolders(directory))]) {
     const holderDirectory = join(directory, holder.directory);
     if ((await readText(certificatePathsIn(holderDirectory).certificate)) === null) continue;

@@ -139,7 +139,7 @@ test("revoking a name revokes each certificate ever issued to it, once", async (
   for (const holder of [ada(), paris, ANONYMOUS_OPERATORS])
     assert.equal(await verdict(options, holder), "CERTIFICATE_WITHDRAWN", holder.name);
 
-  const ensured = await ensureCertificates(options);
+  const ensured = await ensureCertificates({ ...options, withSharedCertificate: false });
   assert.deepEqual(
     ensured.filter(({ issueReason }) => issueReason !== null).map(({ holder }) => holder.name),
     ["paris"],

@@ -17,6 +17,7 @@ test("a promotion clears the mark of an interrupted rewind, unless the database 
   const options = {
     engine: {},
     policy: {},
+    hasStandbys: true,
     member: { process: () => process, perform: async () => done({ what: "done", position: 10 }) },
     fence: { endReads: async () => done(undefined) },
     spec: { name: "paris" },

@@ -61,6 +61,7 @@ export interface MemberActionsOptions
   readonly acknowledgements: number;
   readonly dataDirectory: string;
   readonly policy: FailoverPolicy;
+  readonly hasStandbys: boolean;
   /** Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
   readonly state: () => FailoverState;
@@ -132,7 +133,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     isSuperseded,
     divergentDirectory: join(options.dataDirectory, "divergent"),
     setAside: coldSite.setAside,
-    alwaysSetsAside: options.policy.hasColdSites === true,
+    alwaysSetsAside: !options.hasStandbys,
     noteDivergence: (cause) => noteUnreviewedWrites(options, cause),
     onFollows(rejoinResult) {
       isSealing = false;

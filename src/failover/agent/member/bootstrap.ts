@@ -96,7 +96,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
         data: await fetchPeerData(peer, "member", signal, clock),
       })),
     );
-    const staysEmpty = plan.policy.hasColdSites === true && metadataFile.current().emptiedFor === null;
+    const staysEmpty = !plan.hasStandbys && metadataFile.current().emptiedFor === null;
     const decision = decideBootstrap({
       site,
       candidates,

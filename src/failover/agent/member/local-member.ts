@@ -86,6 +86,7 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     fence: { endReads: options.endReads },
     acknowledgements,
     policy: plan.policy,
+    hasStandbys: plan.hasStandbys,
     state: decisions.state,
     onDone: poller.pollNow,
   });
