@@ -9,6 +9,7 @@ export const GUIDES = [
   "troubleshooting",
   "route-clients",
   "security",
+  "secure-a-running-workload",
   "active-active",
 ] as const;
 export type Guide = (typeof GUIDES)[number];
@@ -103,6 +104,16 @@ export const NOT_RUN: readonly NotRun[] = [
     coveredBy: "test/engines/mariadb/slow/user-databases.test.ts",
     gap: "connects to that socket as root with a driver instead of the mariadb client",
     lines: ["mariadb --socket=DIR/member/socket/mariadb.sock --user=root"],
+  },
+  {
+    needs: "a running workload of release 0.1.0",
+    coveredBy: "test/released/slow/secure.test.ts",
+    gap: "writes the token's file instead of running install",
+    lines: [
+      "(umask 077; outlast certificates token --create -f plan.yaml > join-token)",
+      "outlast install --site frankfurt -f plan.yaml --join join-token",
+      "outlast secure -f plan.yaml",
+    ],
   },
   {
     needs: "a running etcd",
