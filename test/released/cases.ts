@@ -35,7 +35,11 @@ const SIGNED = "-f signed.yaml --certificates certificates";
 
 /** `signed.yaml` is a plan that requires certificates. */
 export const CERTIFICATE_CASES: readonly Case[] = [
-  { line: `certificates make ${SIGNED} --authority authority --days 90`, creates: "authority" },
+  {
+    line: `certificates make ${SIGNED} --authority authority --days 90`,
+    upgradeStep: "--people",
+    creates: "authority",
+  },
   { line: `certificates make ${SIGNED} --authority authority --person ada --may look,operate` },
   { line: `certificates show person/ada ${SIGNED}`, prints: /operate/ },
   { line: `certificates renew ${SIGNED} --authority authority --days 100 --all` },

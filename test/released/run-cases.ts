@@ -11,6 +11,8 @@ import { FIRST_RELEASE, type Release } from "./earlier-release.ts";
 export interface Case {
   /** The arguments, as the release spelled them. Single quotes group words, and `$NAME` is a variable. */
   readonly line: string;
+  /** Arguments that only this version gets, because an upgrade step in the changelog adds them. */
+  readonly upgradeStep?: string;
   /** The exit code that every release must return. The default is 0. */
   readonly exit?: number;
   /** The first release has this command and these flags, too. */
@@ -26,6 +28,8 @@ export interface Case {
 
 export interface Session {
   readonly program: readonly string[];
+  /** Whether `program` is this version. */
+  readonly isCurrent?: boolean;
   readonly directory: string;
   readonly variables?: Readonly<Record<string, string>>;
 }
@@ -66,7 +70,7 @@ async function startServer(argv: readonly string[], cwd: string): Promise<() => 
 /** Runs the cases in order, then `whileServing`, and then stops the servers. Throws if a case does not do what the table says. */
 export async function runCases(
   cases: readonly Case[],
-  { program, directory, variables = {} }: Session,
+  { program, isCurrent = false, directory, variables = {} }: Session,
   whileServing: () => Promise<readonly Observation[]> = () => Promise.resolve([]),
 ): Promise<Observation[]> {
   assert.equal(new Set(cases.map(({ line }) => line)).size, cases.length, "each line must be unique");
@@ -91,7 +95,8 @@ export async function runCases(
   {
     await using servers = new AsyncDisposableStack();
     for (const each of cases) {
-      const argv = [...program, ...argumentsOf(each.line).map(expand)];
+      const line = isCurrent ? `${each.line} ${each.upgradeStep ?? ""}` : each.line;
+      const argv = [...program, ...argumentsOf(line).map(expand)];
       if (each.background === true) {
         const stop = await startServer(argv, directory);
         servers.defer(async () => record(each, await stop()));

@@ -40,7 +40,7 @@ async function assertCompatible(release: Release, scenario: Scenario): Promise<v
       const directory = await mkdtemp(join(tmpdir(), "outlast-released-"));
       try {
         await chmod(directory, 0o755); // under root, PostgreSQL runs as another user
-        return await scenario({ program, directory }, `127.${NET}.1.${index + 1}`);
+        return await scenario({ program, isCurrent: index === 1, directory }, `127.${NET}.1.${index + 1}`);
       } finally {
         await removeTree(directory);
       }
