@@ -126,11 +126,7 @@ async function runOnDefaults({ network, postgresqlVersion }: ServerLab): Promise
   assert.deepEqual(client.errors(), {}, "no request has failed");
   logStep("the certificates were renewed three times");
 
-  const password =
-    (await page.type("london", `find ${DATA} -name '*pgpass*' -o -name 'password*' | xargs cat`))
-      .trim()
-      .split(":")
-      .at(-1) ?? "";
+  const password = (await page.type("london", `cat ${DATA}/engine.password`)).trim().split(":").at(-1) ?? "";
   const secrets = [
     (await page.type("london", "cut -d. -f4 join-token")).trim(),
     (await page.type("london", `cat ${DATA}/token`)).trim(),
