@@ -164,7 +164,15 @@ async function runOnDefaults({ network, postgresqlVersion }: ServerLab): Promise
   // PostgreSQL's request for TLS is clear text, and shows that each capture has the replication connections.
   const sslRequests = "cd /mnt/shared && LC_ALL=C grep -laP '\\x04\\xd2\\x16\\x2f' *.pcap";
   assert.equal(await page.try("london", sslRequests), "frankfurt.pcap\nlondon.pcap\nparis.pcap\n");
-  for (const text of [PRIVATE_ROW, "pgbench_accounts", "app-password", "/v1/status", ...secrets])
+  // Every status that an agent sends has the field "creationValues".
+  for (const text of [
+    PRIVATE_ROW,
+    "pgbench_accounts",
+    "app-password",
+    "creationValues",
+    "Bearer ",
+    ...secrets,
+  ])
     assert.equal(await filesWith(text), "", text);
 }
 
