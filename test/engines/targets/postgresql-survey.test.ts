@@ -283,7 +283,10 @@ test("outlast init --from fills in the plan, and never shows the password", asyn
   const { code, stdout, stderr } = await init(urlOf("app"));
   assert.equal(code, 0, stderr);
   const plan = await readFile(join(directory, "plan.yaml"), "utf8");
-  assert.match(plan, /replicas: "london".*engine: postgresql\n +version: "1\d"\n +dataSize: \d+MiB/s);
+  assert.match(
+    plan,
+    /replicas: "london".*engine: postgresql\n +version: "1\d"\n +databases: yours[^\n]*\n +dataSize: \d+MiB/s,
+  );
   const refused = await init(urlOf("app").replace("correct", "wrong"));
   assert.match(refused.stderr, /outlast: WRONG_PASSWORD /);
   assert.doesNotMatch([stdout, stderr, plan, refused.stdout, refused.stderr].join(), /horse|staple/);
