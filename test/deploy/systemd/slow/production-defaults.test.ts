@@ -150,7 +150,8 @@ async function runOnDefaults({ network, postgresqlVersion }: ServerLab): Promise
   const dryRun = `outlast restore -f shop.yaml --to /srv/restored --target-time '${now}' --dry-run`;
   const isArchived = async () => (await page.server("london").type(dryRun)).code === 0;
   await until("the last write is archived", WAIT_MS, isArchived, 2_000);
-  const [{ command: restore = "" } = {}] = tutorial.filter(({ heading }) => heading === "Restore a backup");
+  const { command: restore } =
+    tutorial.find(({ heading }) => heading === "Restore a backup") ?? assert.fail();
   const restored = await page.type("london", `${restore} 2>&1`);
   await page.type(
     "london",
