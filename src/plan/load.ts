@@ -143,6 +143,8 @@ export async function parseAsInstalled(
   const { document } = source;
   if (document?.spec.sites.every(({ address, endpoint }) => (address ?? endpoint) !== undefined) !== true)
     return source;
+  if (document.spec.workload.databases !== undefined && document.spec.certificates !== undefined)
+    return source;
   const installedText = await readText(INSTALLED_PLAN_FILE).catch(ifMissingOrForbidden(null));
   const installed = installedText === null || installedText === text ? null : statedValues(installedText);
   const isInstalled = installedText === text || installed?.name === document.metadata.name;

@@ -133,11 +133,11 @@ function refuseWrongCredentials(facts: JoiningFacts): void {
 const howToJoin = ({ target, file }: JoiningFacts, site: string): string =>
   `at ${site}, run 'outlast certificates token -f ${file}${target.kind === "region" ? ` --region ${target.name}` : ""}', save its output in a file on this machine, and add --join FILE`;
 
-const needsToken = (facts: JoiningFacts, site: string): OutlastError =>
+const needsToken = (facts: JoiningFacts, site: string, firstStep = ""): OutlastError =>
   missingJoinToken(
     `this machine needs a join token from a site of ${facts.plan.name}`,
     "--join",
-    howToJoin(facts, site),
+    firstStep + howToJoin(facts, site),
   );
 
 /** Throws OutlastError (exit 2). */
@@ -164,12 +164,6 @@ export function decideJoining(facts: JoiningFacts): Joining {
   const firstSite = plan.sites.find(({ address }) => address !== null)?.name ?? "";
   if (existing === null && target.kind === "site" && target.name === firstSite)
     return { plan, planText, createsToken: true };
-  const error = needsToken(facts, runningSites[0]?.site ?? firstSite);
-  throw existing === null
-    ? missingJoinToken(
-        error.failure.what,
-        "--join",
-        `install ${firstSite} first, which creates the token; then, ${error.failure.next}`,
-      )
-    : error;
+  const firstStep = existing === null ? `install ${firstSite} first, which creates the token; then, ` : "";
+  throw needsToken(facts, runningSites[0]?.site ?? firstSite, firstStep);
 }

@@ -91,10 +91,8 @@ export async function prepareJoining(
   const site = target.kind === "site" ? target.name : null;
   const holder = holderOf(plan, site === null ? { region: target.name } : { site });
   const now = new Date(clock.wall());
-  const [installed, hasData] = [
-    await installedPlanText(plan.name),
-    dataDirectory !== null && (await holdsMember(dataDirectory)),
-  ];
+  const installed = await installedPlanText(plan.name);
+  const hasData = dataDirectory !== null && (await holdsMember(dataDirectory));
   const stored = await readJoinToken(directory, plan.name);
   const given = tokenFile === undefined ? null : await readGivenToken(tokenFile, plan, target);
   const token = given ?? stored;

@@ -25,7 +25,7 @@ export const usesCurrentDefaults = (resource: KubernetesObject): boolean =>
 export const defaultsAnnotations = (resource: KubernetesObject): Readonly<Record<string, string>> =>
   usesCurrentDefaults(resource) ? { [OPERATOR_ANNOTATIONS.defaults]: DEFAULTS.current } : {};
 
-export const hasCurrentDefaultsMark = ({ metadata }: KubernetesObject): boolean =>
+const hasCurrentDefaultsMark = ({ metadata }: KubernetesObject): boolean =>
   metadata.annotations?.[OPERATOR_ANNOTATIONS.defaults] === DEFAULTS.current;
 
 /** Whether the user has written `certificates: required`, whatever the defaults are. */

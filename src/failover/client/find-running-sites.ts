@@ -1,5 +1,4 @@
 // Finds out whether a workload already runs at other sites, and how they communicate, before this machine joins or creates it.
-import type { TLSSocket } from "node:tls";
 import * as z from "zod";
 import { agentStatusSchema } from "../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
@@ -43,7 +42,7 @@ async function askSite(
     // Nothing is sent: a handshake only shows that the site speaks TLS.
     withTimeout(TIMEOUT_MS, signal, (timeout) =>
       dialSocket(address, port, { rejectUnauthorized: false }, null, timeout),
-    ).then((socket) => (socket as TLSSocket).on("error", () => undefined).destroy(), requestErrorMessage),
+    ).then((socket) => socket.on("error", () => undefined).destroy(), requestErrorMessage),
   ]);
   // A site that has been given the token answers both until 'outlast secure' has run.
   if (typeof clear !== "string") return { site, kind: "clear text", ...clear };

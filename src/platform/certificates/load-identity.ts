@@ -55,7 +55,7 @@ export function holderOf(plan: RoutingPlan, subject: CertificateSubject): Certif
 }
 
 /** Without the key, a workload uses TLS if it has a join token. Throws OutlastError (exit 2). */
-export const usesTls = async (plan: RoutingPlan, directory: string): Promise<boolean> =>
+const usesTls = async (plan: RoutingPlan, directory: string): Promise<boolean> =>
   plan.certificates === undefined
     ? (await readJoinToken(directory, plan.name)) !== null
     : plan.certificates === "required";

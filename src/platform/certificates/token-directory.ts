@@ -33,7 +33,7 @@ export async function writeJoinToken(directory: string, text: string): Promise<v
 }
 
 /** Whether the directory has certificate files for a site or gateway, which take precedence over a token. */
-export async function hasOwnCertificates(plan: RoutingPlan, directory: string): Promise<boolean> {
+async function hasOwnCertificates(plan: RoutingPlan, directory: string): Promise<boolean> {
   for (const holder of certificateHolders(plan))
     if (holder.addresses.length > 0 && (await hasCertificateFiles(directory, holder))) return true;
   return false;
