@@ -306,6 +306,8 @@ export const agentStatusSchema = z.object({
     .optional(),
   /** The problems of a site of a distributed workload, which has no `recovery`. */
   problems: z.array(siteProblem).readonly().optional(),
+  /** At the primary's site, the data losses that await 'outlast review'. They do not restrict any site. */
+  unreviewedLosses: z.array(siteProblem).readonly().optional(),
   /** This site's certificate, if it must be renewed by hand. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** How far this site is on the way from clear text to TLS. Absent in release 0.1.0. */

@@ -3,6 +3,7 @@ import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
 import { actualLossLabel } from "../../core/api/history-labels.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
+import { unreviewedLosses } from "../state-machine/workflows/loss-review.ts";
 import { isHandover } from "../state-machine/workflows/steps.ts";
 import type { ExternalProblem } from "../status/external-problems.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
@@ -37,25 +38,6 @@ export function lastFailoverOf(items: readonly AgentHistoryEntry[], epoch: numbe
   return { epoch, lostWrites, message: actualLossLabel(entry) ?? "unknown" };
 }
 
-function describeKnownLoss({ reallyLost, predictedLoss, emptiedTables }: AgentHistoryEntry): string {
-  if (emptiedTables === undefined) return `${(reallyLost ?? predictedLoss)?.words}`;
-  const emptied = `it emptied the unlogged ${emptiedTables.join(", ")}`;
-  return reallyLost === null ? emptied : `${emptied}, and ${reallyLost.words}`;
-}
-
-/** Pure. */
-export const unreviewedLosses = (items: readonly AgentHistoryEntry[], location: string): ExternalProblem[] =>
-  items
-    .filter(({ needsReview }) => needsReview === true)
-    .map((entry) => ({
-      location,
-      definite: true,
-      code: "DATA_LOSS_UNREVIEWED",
-      cause: `the failover to epoch ${entry.epoch} lost more than the RPO objective allows: ${describeKnownLoss(entry)}`,
-      remedy:
-        "see 'outlast history' and recover the writes that you need, then run 'outlast review --reason TEXT'",
-    }));
-
 export interface PastFailovers {
   readonly lastFailover: LastFailover | null;
   readonly problems: readonly ExternalProblem[];
@@ -75,7 +57,14 @@ export function pastFailoversReader(
       const history = await fetchFailoverHistory(plan, primary, signal);
       if (history === null) return NO_FAILOVERS;
       const { items } = history;
-      return { lastFailover: lastFailoverOf(items, epoch), problems: unreviewedLosses(items, primary) };
+      const problems = unreviewedLosses(items).map(({ code, cause, remedy }) => ({
+        location: primary,
+        definite: true,
+        code,
+        cause,
+        remedy,
+      }));
+      return { lastFailover: lastFailoverOf(items, epoch), problems };
     } catch (error) {
       if (!(error instanceof OutlastError)) throw error;
       const { what, next: remedy } = error.failure;

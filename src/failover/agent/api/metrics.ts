@@ -34,8 +34,19 @@ export function agentSamples(status: AgentStatus, report: SiteHealthReport): Met
 }
 
 /** An unreachable peer is left to `outlast status`, which knows whether that peer is running. */
-const ownProblems = ({ site, recovery, clientPath, problems = [] }: AgentStatus): Problem[] =>
-  [...(recovery?.readiness?.problems ?? []), ...(clientPath?.problems ?? []), ...problems]
+const ownProblems = ({
+  site,
+  recovery,
+  clientPath,
+  problems = [],
+  unreviewedLosses = [],
+}: AgentStatus): Problem[] =>
+  [
+    ...(recovery?.readiness?.problems ?? []),
+    ...(clientPath?.problems ?? []),
+    ...problems,
+    ...unreviewedLosses,
+  ]
     .filter(({ peer }) => peer === undefined)
     .map((problem) => problemAtSite(site, problem));
 

@@ -141,6 +141,7 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
       ...failoverAgentStatus(observations()),
       heldForMs: factAgesMs(ages, clock.nowMs()),
       clientPath: clientPath.status(),
+      unreviewedLosses: workflows.unreviewedLosses(),
     }),
     report,
     async announce() {

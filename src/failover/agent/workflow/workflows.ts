@@ -48,7 +48,7 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { startWorkflowTracker, type WorkflowTracker } from "./tracker.ts";
 import { startWorkflowRequests } from "./requests.ts";
-import { lossReviewer } from "./review-loss.ts";
+import { type LossReview, startLossReview } from "./review-loss.ts";
 import { allowedLossMs, type LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { withLossReviews } from "../../state-machine/workflows/loss-review.ts";
 
@@ -101,6 +101,7 @@ export interface WorkflowServices {
   readonly tracker: WorkflowTracker;
   /** The estimated data loss of a failover, while there is no primary. */
   loss(): LossAssessment | null;
+  readonly unreviewedLosses: LossReview["unreviewed"];
   run(): Promise<void>;
 }
 
@@ -245,6 +246,8 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     return withLossReviews(entries, history.reviews, allowedLossMs(options.objectives));
   }
 
+  const lossReview = startLossReview({ ...options, history: readHistory });
+
   return {
     tracker: startWorkflowTracker(workflowStore, decisions, signal),
     handlers: {
@@ -252,9 +255,10 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
       operations: operations.handlers,
       checkSite: createSiteCheck(options),
       history: readHistory,
-      reviewLoss: lossReviewer(readHistory, historyRecorder),
+      reviewLoss: lossReview.review,
     },
     loss: lossMonitor.latest,
+    unreviewedLosses: lossReview.unreviewed,
     async run() {
       const context = {
         ...options,
@@ -281,7 +285,13 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
         catchUpRefusal,
         replicationObstacle,
       };
-      await Promise.all([driveWorkflows(context), drain.run(), lossMonitor.run(), operations.run()]);
+      await Promise.all([
+        driveWorkflows(context),
+        drain.run(),
+        lossMonitor.run(),
+        operations.run(),
+        lossReview.run(),
+      ]);
     },
   };
 }

@@ -1,5 +1,6 @@
 // Decides which failovers have lost more than the RPO objective allows and await an operator's review. Pure.
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
+import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { LossReviewRecord } from "./history-records.ts";
 import { AUTOMATIC_REQUESTER } from "./steps.ts";
 
@@ -50,3 +51,20 @@ export function withLossReviews(
   );
   return [...marked, ...reviews.map(reviewEntry)].toSorted((a, b) => (a.at ?? "").localeCompare(b.at ?? ""));
 }
+
+function describeKnownLoss({ reallyLost, predictedLoss, emptiedTables }: AgentHistoryEntry): string {
+  if (emptiedTables === undefined) return `${(reallyLost ?? predictedLoss)?.words}`;
+  const emptied = `it emptied the unlogged ${emptiedTables.join(", ")}`;
+  return reallyLost === null ? emptied : `${emptied}, and ${reallyLost.words}`;
+}
+
+export const unreviewedLosses = (entries: readonly AgentHistoryEntry[]): SiteProblem[] =>
+  entries
+    .filter(({ needsReview }) => needsReview === true)
+    .map((entry) =>
+      blockingProblem(
+        "DATA_LOSS_UNREVIEWED",
+        `the failover to epoch ${entry.epoch} lost more than the RPO objective allows: ${describeKnownLoss(entry)}`,
+        "see 'outlast history' and recover the writes that you need, then run 'outlast review --reason TEXT'",
+      ),
+    );

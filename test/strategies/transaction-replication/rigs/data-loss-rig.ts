@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
+import { PORTS } from "../../../../src/core/plan/plan.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { outlastCommand, runCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import { type RigAgents } from "../../../support/rig/agents.ts";
@@ -141,7 +142,17 @@ async function drill(agents: RigAgents): Promise<unknown> {
   async function awaitsReview(): Promise<boolean> {
     const status = ["status", "-f", join(directory, "plan.yaml"), "--timeout", "10000"];
     const { code, stdout } = await runCommand(outlastCommand(...status));
-    return code === 1 && stdout.includes("DATA_LOSS_UNREVIEWED");
+    const isAwaited = code === 1 && stdout.includes("DATA_LOSS_UNREVIEWED");
+    await until("the agents' metrics agree with status", 20_000, async () => {
+      const pages = await Promise.all(
+        RIG_SITES.map(async (site) =>
+          (await fetch(`http://${rigAddressOf(site)}:${PORTS.agent}/metrics`)).text(),
+        ),
+      );
+      const series = /^outlast_problem\{.*code="DATA_LOSS_UNREVIEWED".*severity="failing".*\} 1$/m;
+      return pages.filter((page) => series.test(page)).length === Number(isAwaited);
+    });
+    return isAwaited;
   }
   const review = {
     wasAwaited: await awaitsReview(),
