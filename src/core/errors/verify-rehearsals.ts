@@ -38,6 +38,12 @@ export const VERIFY_REHEARSALS_ERRORS = {
     meaning: "Outlast's process in the isolated environment of a rehearsal failed or was killed.",
     remedy: "Check free memory and disk space, and that no command of the rehearsal kills other processes.",
   },
+  HOST_CANNOT_TEST: {
+    exitCodes: [3],
+    meaning:
+      "This host lacks something that the backup needs, such as a program, a server version, an extension or a key. The backup itself may be sound.",
+    remedy: "Install or provide what the message names, and repeat the command.",
+  },
   ISOLATION_FAILED: {
     exitCodes: [4],
     meaning:

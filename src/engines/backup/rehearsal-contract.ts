@@ -1,5 +1,7 @@
 // What a rehearsal needs of a database engine besides a restore: loading a dump, and serving a copy as production would.
 import type { ValidationQuery } from "../../core/backup.ts";
+import { definiteError, type OutlastError } from "../../core/outcome.ts";
+import type { Problem } from "../../core/problem.ts";
 import type { EngineInstallation } from "../contracts/engine.ts";
 import type { ProvisionOptions } from "../shared/provision-binaries.ts";
 import type { TemporaryServer } from "../shared/temporary-server.ts";
@@ -16,7 +18,7 @@ export interface RehearsalDriver {
     options: ProvisionOptions,
   ): Promise<EngineInstallation>;
   /** Creates a stopped data directory. A dump is a script, so this must run in the isolated environment. */
-  loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<void>;
+  loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump | void>;
   /** Verifies the checksum of every page of a stopped copy. Absent if the engine has no tool for that. */
   verifyPages?(copy: CopyLocation): Promise<void>;
   /** Starts a server on a restored directory. It is not inert, so this must run in the isolated environment. */
@@ -49,7 +51,33 @@ export interface DumpLoadTask extends CopyLocation {
   readonly database: string;
   /** The role with which the application logs in, if the dump does not mention it. */
   readonly user: string | null;
+  /** The directory will be used in production, so it must be synced, and have ordinary settings and authentication. */
+  readonly isDurable?: boolean;
 }
+
+export interface LoadedDump {
+  /** Describes each thing that the dump lacked and that had to be added, such as a role. A real recovery needs it too. */
+  readonly additions: readonly string[];
+}
+
+export interface TableCount {
+  readonly database: string;
+  readonly table: string;
+  /** The partitioned table to which it belongs, at the top level; null if it is no partition. */
+  readonly partitionOf: string | null;
+  /** Null if the table was not to be read. */
+  readonly rows: number | null;
+}
+
+export interface Inventory {
+  /** Also those without tables. */
+  readonly databases: readonly string[];
+  readonly tables: readonly TableCount[];
+}
+
+/** The backup may be sound: the cause lies in this host. */
+export const hostCannotTestError = (what: string, where: string, next: string): OutlastError =>
+  definiteError("HOST_CANNOT_TEST", 3, what, where, next);
 
 export interface CopyServerSpec extends CopyLocation {
   readonly addresses: readonly string[];
@@ -68,6 +96,10 @@ export interface CopyServer extends Pick<TemporaryServer, "exited"> {
   query(query: ValidationQuery, signal: AbortSignal): Promise<string | null>;
   /** The user's tables by database, with names that are ready for use in SQL. */
   tables(signal: AbortSignal): Promise<ReadonlyMap<string, readonly string[]>>;
+  /** Lists the user's tables. With `readsRows`, it counts the rows in each table itself, never in an index. Throws if one cannot be read. */
+  inventory?(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
+  /** Finds objects that depend on something that the backup lacks and, with `verifiesIndexes`, corrupt indexes. No problem quotes a row. */
+  findDefects?(scope: { readonly verifiesIndexes: boolean }, signal: AbortSignal): Promise<readonly Problem[]>;
   /** Prepares the data for a lab's first site, and stops the server. */
   handOverToLab(lab: LabPrimarySpec, signal: AbortSignal): Promise<LabPrimary>;
 }
