@@ -5,6 +5,7 @@
 //   site     `outlast measure --site` can measure the divergence of the product's active/active sites
 //   commit   the balancer's health check can ask one instance whether it commits
 //   backup   the product can be backed up and restored
+//   rehearse `outlast rehearse` can load the product's dumps and serve a copy
 //   survey   `outlast init --from URL` can read a running server's version, size, write rate and replicas
 //
 // The table holds facts for code that must not import a driver. Drivers are imported on demand, each by a literal path,
@@ -147,8 +148,6 @@ interface BackupFacts {
   readonly baseBackupsOnly?: true;
   /** If absent, `outlast restore-rows` is refused. */
   readonly rowRestoreDriver?: () => Promise<RowRestoreDriver>;
-  /** If absent, `outlast rehearse` cannot start a server on the backup. */
-  readonly rehearsalDriver?: () => Promise<RehearsalDriver>;
   /** If absent, `outlast restore --over` is refused. */
   readonly dataDirectory?: DataDirectoryLayout;
 }
@@ -174,6 +173,8 @@ interface Product {
   readonly site?: () => Promise<OpenSiteTarget>;
   readonly commit?: CommitCheckFacts;
   readonly backup?: BackupFacts;
+  /** Needs neither `run` nor `backup`. */
+  readonly rehearse?: () => Promise<RehearsalDriver>;
   /** Only for a product with `run`. */
   readonly survey?: () => Promise<SurveyDatabase>;
 }
@@ -256,12 +257,11 @@ const PRODUCTS = {
       driver: async () => (await import("./postgresql/target/commit-check.ts")).postgresqlCommitCheck,
     },
     survey: async () => (await import("./postgresql/target/survey.ts")).surveyPostgresql,
+    rehearse: async () => (await import("./postgresql/backup/rehearsal/driver.ts")).postgresqlRehearsalDriver,
     backup: {
       driver: async () => (await import("./postgresql/backup/driver.ts")).postgresqlBackupDriver,
       rowRestoreDriver: async () =>
         (await import("./postgresql/backup/rows/driver.ts")).postgresqlRowRestoreDriver,
-      rehearsalDriver: async () =>
-        (await import("./postgresql/backup/rehearsal/driver.ts")).postgresqlRehearsalDriver,
       dataDirectory: {
         product: "PostgreSQL",
         markerFile: "global/pg_control",
@@ -332,11 +332,10 @@ const PRODUCTS = {
       urlProblem: needsDatabase,
       driver: async () => (await import("./mariadb/target/commit-check.ts")).mysqlCommitCheck,
     },
+    rehearse: async () => (await import("./mariadb/backup/rehearsal/driver.ts")).mariadbRehearsalDriver,
     backup: {
       driver: async () => (await import("./mariadb/backup/driver.ts")).mariadbBackupDriver,
       rowRestoreDriver: async () => (await import("./mariadb/backup/rows/driver.ts")).mariadbRowRestoreDriver,
-      rehearsalDriver: async () =>
-        (await import("./mariadb/backup/rehearsal/driver.ts")).mariadbRehearsalDriver,
       dataDirectory: {
         product: "MariaDB",
         markerFile: "ibdata1",
@@ -480,3 +479,11 @@ export const BACKUP_ENGINES = rows.flatMap(([engine, { schemes = [], backup }]) 
 
 export const backupFacts = (engine: string | undefined) =>
   BACKUP_ENGINES.find((row) => row.engine === engine);
+
+/** The products whose backups can be rehearsed. `engine` is the name that results store. */
+export const REHEARSAL_ENGINES = rows.flatMap(([engine, { rehearse }]) =>
+  rehearse === undefined ? [] : [{ engine, load: rehearse }],
+);
+
+export const rehearsalDriverFor = async (engine: string): Promise<RehearsalDriver | undefined> =>
+  await REHEARSAL_ENGINES.find((row) => row.engine === engine)?.load();

@@ -8,15 +8,18 @@ import type { TemporaryServer } from "../shared/temporary-server.ts";
 import type { DumpFile } from "./dump-file.ts";
 
 export interface RehearsalDriver {
+  /** 0 for an engine without a server. */
   readonly defaultPort: number;
   /** Takes the start of a decompressed file. Returns null if it is no dump of this engine. Pure. */
   recogniseDump(head: Buffer): DumpHeader | null;
+  /** Returns null if the directory is no dump of this engine. Absent if the engine has no such format. */
+  recogniseDirectory?(path: string): Promise<DumpHeader | null>;
   /** Provides the series of `version`. With `orLater`, a later series will do. */
   provision(
     wanted: { readonly version: string | null; readonly orLater: boolean },
     signal: AbortSignal,
     options: ProvisionOptions,
-  ): Promise<EngineInstallation>;
+  ): Promise<CopyInstallation>;
   /** Creates a stopped data directory. A dump is a script, so this must run in the isolated environment. */
   loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump | void>;
   /** Verifies the checksum of every page of a stopped copy. Absent if the engine has no tool for that. */
@@ -29,6 +32,9 @@ export interface RehearsalDriver {
    */
   seedMember?(dataDirectory: string, memberDirectory: string): Promise<void>;
 }
+
+/** The engine need not be one that a plan can name. */
+export type CopyInstallation = Omit<EngineInstallation, "engine">;
 
 export interface DumpHeader {
   readonly format: "script" | "archive" | "tar";
@@ -87,6 +93,8 @@ export interface CopyServerSpec extends CopyLocation {
   /** The server also creates its socket where clients look by default. */
   readonly hasDefaultSocket: boolean;
   readonly tls: { readonly certificateFile: string; readonly keyFile: string };
+  /** Where the application expects the file of an engine without a server. */
+  readonly path?: string | null;
   /** Most dumps have no accounts. */
   readonly isFromDump: boolean;
 }
@@ -100,8 +108,8 @@ export interface CopyServer extends Pick<TemporaryServer, "exited"> {
   inventory?(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
   /** Finds objects that depend on something that the backup lacks and, with `verifiesIndexes`, corrupt indexes. No problem quotes a row. */
   findDefects?(scope: { readonly verifiesIndexes: boolean }, signal: AbortSignal): Promise<readonly Problem[]>;
-  /** Prepares the data for a lab's first site, and stops the server. */
-  handOverToLab(lab: LabPrimarySpec, signal: AbortSignal): Promise<LabPrimary>;
+  /** Prepares the data for a lab's first site, and stops the server. Absent if no lab runs the engine. */
+  handOverToLab?(lab: LabPrimarySpec, signal: AbortSignal): Promise<LabPrimary>;
 }
 
 export interface LabPrimary extends Pick<CopyServer, "query"> {

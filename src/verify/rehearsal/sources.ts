@@ -3,19 +3,14 @@ import { stat } from "node:fs/promises";
 import { type BackupRecord, formatRepositoryLocation, isExternalLocation } from "../../core/backup.ts";
 import { definiteError, usageError } from "../../core/outcome.ts";
 import type { BackupContext } from "../../engines/backup/contract.ts";
-import {
-  type DumpFile,
-  findDumpFile,
-  readDumpHead,
-  unreadableDumpError,
-} from "../../engines/backup/dump-file.ts";
+import { type DumpFile, findDumpFile, unreadableDumpError } from "../../engines/backup/dump-file.ts";
 import { readBackupCatalogue } from "../../engines/backup/read-catalogue.ts";
-import type { DumpHeader } from "../../engines/backup/rehearsal-contract.ts";
+import type { CopyInstallation, DumpHeader } from "../../engines/backup/rehearsal-contract.ts";
 import type { BackupRepository } from "../../engines/backup/repository-contract.ts";
 import type { RestoreChoice } from "../../engines/backup/restore-choice.ts";
-import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { walkDirectoryTree } from "../../engines/files/backup/walk.ts";
-import { BACKUP_ENGINES, backupFacts } from "../../engines/table.ts";
+import { recogniseDump } from "../../engines/recognise-dump.ts";
+import { rehearsalDriverFor } from "../../engines/table.ts";
 import { chooseCommonRecoveryPoint } from "../../storage/backup/catalogue/common-recovery-point.ts";
 import { unreachableLogProblems } from "../../storage/backup/catalogue/problems.ts";
 import { restoreBytes } from "../../storage/backup/restore/estimate.ts";
@@ -47,7 +42,7 @@ export interface ResolvedSource {
   /** The least disk space that the restore needs. A loaded dump is usually much larger than its file. */
   readonly bytes: number;
   /** Null for a directory. */
-  readonly server: { readonly installation: EngineInstallation; readonly port: number } | null;
+  readonly server: { readonly installation: CopyInstallation; readonly port: number } | null;
 }
 
 const DIRECTORY_ENGINE = "files";
@@ -72,11 +67,9 @@ async function resolveDump(
       file.path,
       "back it up with 'outlast backup now file:///PATH'",
     );
-  const head = await readDumpHead(file, context.signal);
-  for (const { engine, rehearsalDriver } of BACKUP_ENGINES) {
-    const driver = await rehearsalDriver?.();
-    const header = driver?.recogniseDump(head) ?? null;
-    if (driver === undefined || header === null) continue;
+  const recognised = await recogniseDump(file, context.signal);
+  if (recognised !== null) {
+    const { engine, driver, header } = recognised;
     const wanted = { version: spec.dump.version ?? header.version, orLater: spec.dump.version === undefined };
     const installation = await driver.provision(wanted, context.signal, context);
     const server = { installation, port: spec.port ?? driver.defaultPort };
@@ -152,7 +145,7 @@ async function resolveRepository(spec: SourceSpec, context: SourceContext): Prom
     );
   const choice = chooseLatest({ ...context, repository, records }, {});
   const { engine, version } = choice.backup;
-  const driver = await backupFacts(engine)?.rehearsalDriver?.();
+  const driver = await rehearsalDriverFor(engine);
   const kind = driver !== undefined ? "database" : engine === DIRECTORY_ENGINE ? "directory" : null;
   if (kind === null || (spec.kind ?? kind) !== kind)
     throw definiteError(

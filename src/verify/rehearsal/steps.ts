@@ -214,6 +214,7 @@ async function startDatabase(source: ResolvedSource, context: StepContext): Prom
     ...copy,
     ...listener,
     port: server.port,
+    path: source.spec.path,
     isFromDump: backup.kind === "dump",
     verifiesPages: backup.kind !== "dump" && !isQueried(context.spec, name),
   };

@@ -31,7 +31,7 @@ import { withUserApplication } from "../sites/lab/from-backup/workload.ts";
 import { labSites } from "../sites/lab/lab-sites.ts";
 import type { LabDrillContext, LabDrillRequest } from "../sites/lab/request.ts";
 import { type DrillSession, labOptionsFor, openDrillLab } from "./lab-drill.ts";
-import { backupFacts } from "../../engines/table.ts";
+import { rehearsalDriverFor } from "../../engines/table.ts";
 import { runbookForFault } from "../sites/lab/operator-runbook.ts";
 import { problemLines } from "../../core/problem.ts";
 import { planProofSubject } from "../../plan/analysis/proof.ts";
@@ -118,7 +118,7 @@ async function run(
     context,
   );
 
-  const driver = await backupFacts(drilled.engine)?.rehearsalDriver?.();
+  const driver = await rehearsalDriverFor(drilled.engine);
   if (driver === undefined) throw new RangeError(`${drilled.engine} cannot be rehearsed`);
   const drill: LabDrillContext = { ...lab.context, dataBytes: () => application.dataBytes() };
   const { disksDirectory } = sandbox;

@@ -29,9 +29,8 @@ export async function programPaths(
       ...(IS_BUNDLED ? [] : ["src", "node_modules", "package-lock.json"]),
     ].map(packageFile),
   ];
-  for (const programs of installations) {
-    const [binary] = Object.values(programs);
-    if (binary !== undefined) paths.push(...(await serverPaths(binary)));
-  }
-  return paths.filter((path) => !isReservedPath(path));
+  // A server's tools can be installed elsewhere. An optional one may not exist.
+  for (const binary of installations.flatMap((programs) => Object.values(programs)))
+    if ((await fileSize(binary)) !== null) paths.push(...(await serverPaths(binary)));
+  return [...new Set(paths)].filter((path) => !isReservedPath(path));
 }

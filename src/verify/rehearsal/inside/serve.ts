@@ -10,7 +10,7 @@ import type {
   CopyServerSpec,
   RehearsalDriver,
 } from "../../../engines/backup/rehearsal-contract.ts";
-import { backupFacts } from "../../../engines/table.ts";
+import { rehearsalDriverFor } from "../../../engines/table.ts";
 import { issueCa, issueCertificate } from "../../../platform/certificates/issue.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -41,9 +41,9 @@ const SERVER_START_MS = 600_000;
 const DUMP_LOAD_MS = 7 * 24 * 3_600_000;
 
 async function driverOf(engine: string): Promise<RehearsalDriver> {
-  const load = backupFacts(engine)?.rehearsalDriver;
-  if (load === undefined) throw new RangeError(`${engine} cannot be rehearsed`);
-  return await load();
+  const driver = await rehearsalDriverFor(engine);
+  if (driver === undefined) throw new RangeError(`${engine} cannot be rehearsed`);
+  return driver;
 }
 
 async function writeSystemFiles({ user, names }: MethodInput<"open">): Promise<void> {
@@ -133,7 +133,7 @@ function createHandlers(): Handlers {
     },
     async handOverToLab({ name, ...lab }) {
       const server = targets.servers.get(name);
-      if (server === undefined) throw new RangeError(`the database ${name} has not been started`);
+      if (server?.handOverToLab === undefined) throw new RangeError(`a lab cannot take over ${name}`);
       const primary = await server.handOverToLab(lab, AbortSignal.timeout(SERVER_START_MS));
       targets.servers.set(name, { ...server, query: primary.query });
       exitSignals.delete(name);

@@ -5,7 +5,7 @@ import type { ResolvedSource } from "../../../rehearsal/sources.ts";
 import { drillNeedsBackups } from "../backups/needs-backups.ts";
 import { diskFull } from "../faults/degrade.ts";
 import type { LabFault } from "../faults/fault.ts";
-import { backupFacts } from "../../../../engines/table.ts";
+import { REHEARSAL_ENGINES } from "../../../../engines/table.ts";
 import { isSameMajorVersion } from "../../../../storage/proof/assess.ts";
 import { strategyOf } from "../../../../strategies/table.ts";
 
@@ -22,7 +22,7 @@ export function requireDrillFromBackup(plan: Plan, fault: LabFault): void {
       OPTION,
       "set 'databases: yours' in spec.workload",
     );
-  if (backupFacts(plan.workload.engine)?.rehearsalDriver === undefined)
+  if (!REHEARSAL_ENGINES.some(({ engine }) => engine === plan.workload.engine))
     throw notBuiltError(
       `only a lab of PostgreSQL or MariaDB can start from a backup, and the plan's engine is ${plan.workload.engine}`,
       `drill the plan without ${OPTION}, and test the backup with 'outlast restore'`,
