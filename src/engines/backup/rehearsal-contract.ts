@@ -57,6 +57,8 @@ export interface DumpLoadTask extends CopyLocation {
   readonly database: string;
   /** The role with which the application logs in, if the dump does not mention it. */
   readonly user: string | null;
+  /** That role's password, for an engine that cannot accept any. */
+  readonly password?: string | undefined;
   /** The directory will be used in production, so it must be synced, and have ordinary settings and authentication. */
   readonly isDurable?: boolean;
 }
@@ -64,6 +66,8 @@ export interface DumpLoadTask extends CopyLocation {
 export interface LoadedDump {
   /** Describes each thing that the dump lacked and that had to be added, such as a role. A real recovery needs it too. */
   readonly additions: readonly string[];
+  /** Doubts about a dump that did load. */
+  readonly problems?: readonly Problem[];
 }
 
 export interface TableCount {
