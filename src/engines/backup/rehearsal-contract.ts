@@ -50,11 +50,16 @@ export interface CopyLocation {
   readonly logDirectory: string;
 }
 
-export interface DumpLoadTask extends CopyLocation {
+export interface DumpPart {
   readonly file: DumpFile;
   readonly header: DumpHeader;
   /** The database to load into, unless the dump creates its own. */
   readonly database: string;
+}
+
+export interface DumpLoadTask extends CopyLocation, DumpPart {
+  /** The other dumps of the same backup, such as one per database after the globals. They are loaded into the same server, in this order. */
+  readonly following?: readonly DumpPart[];
   /** The role with which the application logs in, if the dump does not mention it. */
   readonly user: string | null;
   /** That role's password, for an engine that cannot accept any. */
