@@ -84,7 +84,8 @@ async function run(
   const clonesBytes = drilled.bytes * cloneCount;
   await using _diskWatch = await reserveDiskSpace(workspace, resolved, clonesBytes, context, stop);
 
-  const software = { ...session.software, engine: drilled.server.installation };
+  const engine = { ...drilled.server.installation, engine: plan.workload.engine };
+  const software = { ...session.software, engine };
   const sandbox = await labSandbox(
     workspace,
     software,

@@ -1,0 +1,47 @@
+// Provides a rehearsal's programs from PATH, and refuses if no source has them.
+import assert from "node:assert/strict";
+import { mkdtemp, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { provisionFromHostOrConda } from "../../src/engines/shared/provision-host-or-conda.ts";
+import { removeTree } from "../../src/platform/runtime/files/files.ts";
+import { findExecutable } from "../../src/platform/runtime/process.ts";
+
+const directory = await mkdtemp(join(tmpdir(), "outlast-programs-"));
+after(() => removeTree(directory));
+await writeFile(join(directory, "server"), "#!/bin/sh\necho v8.10.2\n", { mode: 0o755 });
+
+const provide = (version: string | null, orLater: boolean, ...tools: readonly string[]) =>
+  provisionFromHostOrConda({
+    title: "Example",
+    programs: ["server", ...tools],
+    versionOutputPattern: /^v(\S+)/,
+    condaPackages: () => ["example"],
+    hostPackages: "example-server",
+  })({ version, orLater }, AbortSignal.timeout(30_000), {
+    cacheDirectory: directory,
+    progress: () => undefined,
+    findProgram: (name) => findExecutable(name, [directory]),
+  });
+
+test("the host's server is used if it is of the wanted series, or of a later one where that will do", async () => {
+  for (const [version, orLater] of [
+    [null, false],
+    ["8.10.7", false],
+    ["8.9", true],
+  ] as const)
+    assert.equal((await provide(version, orLater)).version, "8.10.2");
+});
+
+test("without a suitable server, a tool or micromamba, the host cannot test the backup", async () => {
+  await assert.rejects(provide("8.9", false), {
+    exitCode: 3,
+    message: /the version is 8\.10\.2; conda-forge: /,
+  });
+  await assert.rejects(provide("9.0", true), {
+    exitCode: 3,
+    message: /Example 9\.0 or later is not available/,
+  });
+  await assert.rejects(provide(null, true, "client"), { exitCode: 3, message: /there is no client/ });
+});
