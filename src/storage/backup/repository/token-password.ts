@@ -6,17 +6,20 @@ import {
   deriveSecret,
   JOIN_TOKEN_FILE,
   readJoinToken,
+  type SiteToken,
   workloadSecret,
 } from "../../../platform/certificates/join-token.ts";
 
 /** Part of the stored format (docs/reference/formats.md). */
 const PURPOSE = "backup-repository";
 
+export const repositoryPasswordOf = (token: SiteToken): string =>
+  deriveSecret(token, PURPOSE).toString("hex");
+
 /** Uses the token in `tokenDirectory`, or else the one that this process has loaded. Throws OutlastError (exit 2). */
 export async function tokenPassword({ storage, tokenDirectory }: RepositorySpec): Promise<string> {
   const token = tokenDirectory === undefined ? null : await readJoinToken(tokenDirectory, null);
-  const password =
-    token?.kind === "site" ? deriveSecret(token, PURPOSE).toString("hex") : workloadSecret(PURPOSE);
+  const password = token?.kind === "site" ? repositoryPasswordOf(token) : workloadSecret(PURPOSE);
   if (password !== null) return password;
   throw definiteError(
     "BACKUP_PASSWORD_MISSING",

@@ -4,6 +4,7 @@
 // team's quota, cannot fill the live database's volume, and works when no site is running.
 import type { BackupSpec } from "../../../../core/backup.ts";
 import type { Plan } from "../../../../core/plan/plan.ts";
+import { JOIN_TOKEN_FILE } from "../../../../platform/certificates/join-token.ts";
 import { INSTALL_PATHS } from "../../../systemd/layout.ts";
 import { FIELD_MANAGER, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
 import type { SiteStorage } from "../../site/claim.ts";
@@ -25,6 +26,9 @@ export interface RestoreJobOptions {
 }
 
 const VOLUME = INSTALL_PATHS.state;
+/** Holds the repository's password if that is derived from the join token (../../container/repository-password.ts). */
+const PASSWORD_MOUNT = { name: "password", mountPath: "/run/outlast/repository" } as const;
+const DERIVED_PASSWORD_FILE = `${PASSWORD_MOUNT.mountPath}/password`;
 const DEADLINE_S = 72 * 3_600;
 
 /** A Job's name becomes a label value, so it has at most 63 characters. The UID tells requests of one name apart. */
@@ -46,7 +50,7 @@ function restoreArguments({ spec, plan: { name, backup } }: RestoreJobOptions): 
       "repository",
       location.kind === "folder" ? location.path : `${location.kind}:${location.address}`,
     ),
-    ...flag("password-file", secretFile(passwordFile)),
+    ...flag("password-file", passwordFile === "" ? DERIVED_PASSWORD_FILE : secretFile(passwordFile)),
     ...(credentials === null ? [] : flag("credentials-file", secretFile(credentials))),
     ...flag("workload", name),
     ...flag("to", `${VOLUME}/data`),
@@ -97,19 +101,37 @@ function buildContainers(options: RestoreJobOptions): object {
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
     volumeMounts: [{ name: "data", mountPath: VOLUME }, ...mounts],
   });
-  const secret = readOnlyMount("backup");
-  const restore = container("restore", restoreArguments(options), [], [secret]);
+  const usesToken = options.plan.backup.passwordFile === "";
+  const derivation = ["prepare-pod", ...flag("repository-password", DERIVED_PASSWORD_FILE)];
+  const preparations = usesToken
+    ? [container("password", derivation, [], [readOnlyMount("certificates"), PASSWORD_MOUNT])]
+    : [];
+  const mounts = [readOnlyMount("backup"), ...(usesToken ? [PASSWORD_MOUNT] : [])];
+  const restore = container("restore", restoreArguments(options), [], mounts);
   const { rows } = options.spec;
-  if (rows === undefined) return { containers: [restore] };
+  if (rows === undefined) return { initContainers: preparations, containers: [restore] };
   const password = ["PGPASSWORD", "MYSQL_PWD"].map((name) => ({
     name,
     valueFrom: { secretKeyRef: rows.passwordSecret },
   }));
   // A restore that reports problems exits with 1 or 5, which fails the pod before any row is copied.
   return {
-    initContainers: [restore],
+    initContainers: [...preparations, restore],
     containers: [container("rows", rowsArguments(options, rows), password, [])],
   };
+}
+
+function secretVolumes({ plan }: RestoreJobOptions): readonly object[] {
+  const { backup, certificates } = teamSecretNames(plan.name);
+  const backupVolume = { name: "backup", secret: { secretName: backup, defaultMode: 0o440 } };
+  if (plan.backup.passwordFile !== "") return [backupVolume];
+  const items = [{ key: JOIN_TOKEN_FILE, path: JOIN_TOKEN_FILE }];
+  return [
+    backupVolume,
+    // If the token is missing, the init container fails with the remedy, and the pod does not wait for days.
+    { name: "certificates", secret: { secretName: certificates, items, optional: true, defaultMode: 0o440 } },
+    { name: PASSWORD_MOUNT.name, emptyDir: { medium: "Memory", sizeLimit: "1Mi" } },
+  ];
 }
 
 /** Returns the claim and the Job, in the order in which to create them. */
@@ -128,10 +150,7 @@ export function buildRestoreObjects(options: RestoreJobOptions): readonly Kubern
     ...(serviceAccountName === undefined ? {} : { serviceAccountName }),
     ...RESTRICTED_POD,
     ...buildContainers(options),
-    volumes: [
-      { name: "data", persistentVolumeClaim: { claimName: name } },
-      { name: "backup", secret: { secretName: teamSecretNames(plan.name).backup, defaultMode: 0o440 } },
-    ],
+    volumes: [{ name: "data", persistentVolumeClaim: { claimName: name } }, ...secretVolumes(options)],
   };
   return [
     {

@@ -46,12 +46,6 @@ function restoreObjects(task: RestoreTask): readonly KubernetesObject[] | Reques
       "NoBackups",
       `the repository ${backup.storage.path} is a directory in the site's pod, which a restore cannot reach. Use S3 or SFTP`,
     );
-  if (backup.passwordFile === "")
-    return progress(
-      "Failed",
-      "NoBackups",
-      "the repository's password comes from the join token, which a restore's pod does not get. Run 'outlast restore' with the plan and the token instead",
-    );
   const { annotations = {} } = task.plan.metadata;
   const storage = {
     size: spec.storage ?? annotations[OPERATOR_ANNOTATIONS.storage] ?? task.storage.size,
@@ -112,7 +106,8 @@ async function describeJob(
       .replaceAll("\n", "; ");
     const failureText =
       failed === undefined ? failure : `${failed.name} exited with code ${exitCode}: ${error || reason}`;
-    const mayHaveWritten = spec.rows !== undefined && spec.rows.dryRun !== true && failed?.name !== "restore";
+    const mayHaveWritten =
+      spec.rows !== undefined && spec.rows.dryRun !== true && (failed?.name ?? "rows") === "rows";
     return mayHaveWritten && (exitCode < 1 || exitCode > 4)
       ? progress(
           "Unknown",
