@@ -7,6 +7,7 @@ import {
   siteResponse,
   withEpochRecord,
 } from "../../../../../test/failover/status/example-responses.ts";
+import { warningProblem } from "../../../../core/failover/site-problem.ts";
 import { unprotectedProblems } from "../../../../failover/agent/lease/unprotected-writes.ts";
 import { aggregateStatus } from "../../../../strategies/status.ts";
 import { isBeingDrained, whySiteIsNeeded } from "./eviction.ts";
@@ -74,7 +75,7 @@ test("an unknown RPO holds up only the eviction of a primary with unprotected ta
     return reasons({ ...aggregateStatus(plan, responses, { wall: "2026-01-01T00:00:00Z" }), survives: [] });
   };
   assert.deepEqual(reasonsWith(["role app", "subscription feed"]), [undefined, undefined, undefined]);
-  assert.deepEqual(reasonsWith(["role app", "table shop.carts"]), ["NoRedundancy", undefined, undefined]);
+  assert.deepEqual(reasonsWith(["role app", "table shop.carts"]), ["UnprotectedRows", undefined, undefined]);
   const doubt = {
     code: "CHECK_FAILED",
     severity: "warning",
@@ -83,4 +84,22 @@ test("an unknown RPO holds up only the eviction of a primary with unprotected ta
     unverified: true,
   } as const;
   assert.deepEqual(reasonsWith(["role app"], doubt), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
+});
+
+test("a finding about the data holds up only a switchover from a site without it to a site with it", () => {
+  for (const code of ["PAGE_CORRUPT", "COLLATION_VERSION_DIFFERS"] as const) {
+    const readiness = {
+      ageMs: 0,
+      problems: [{ ...warningProblem(code, "", ""), unverified: true as const }],
+    };
+    const reasonsWith = (...affected: readonly string[]) => {
+      const responses = EXAMPLE_SITES.map((site) =>
+        siteResponse(site, affected.includes(site) ? { readiness } : {}),
+      );
+      return reasons({ ...aggregateStatus(plan, responses, { wall: "2026-01-01T00:00:00Z" }), survives: [] });
+    };
+    assert.deepEqual(reasonsWith(...EXAMPLE_SITES), [undefined, undefined, undefined]);
+    assert.deepEqual(reasonsWith("paris"), [undefined, undefined, undefined]);
+    assert.deepEqual(reasonsWith("london"), ["NoRedundancy", undefined, undefined]);
+  }
 });

@@ -3,8 +3,10 @@
 //
 // A budget counts only one cluster's pods, but a quorum spans clusters. An evicted primary switches over before it stops.
 import * as z from "zod";
+import type { ErrorCode } from "../../../../core/errors/catalogue.ts";
 import { UNPROTECTED_ROWS } from "../../../../failover/state-machine/data-loss/failover-loss.ts";
 import { RPO_UNKNOWN } from "../../../../failover/status/conditions.ts";
+import { workloadProblems } from "../../../../failover/status/problems.ts";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import {
   type ConditionState,
@@ -16,21 +18,35 @@ import {
 import { type DeployedSite, type PodRole, podSelector, siteMetadata } from "../objects.ts";
 import { GATEWAY_SUFFIX } from "../gateways.ts";
 
-/**
- * Unprotected writes leave the health unknown for as long as they exist, so waiting does not help. A switchover replicates
- * asynchronous commits first, but may empty the primary's unprotected tables.
- */
-function isHealthyExceptForRpo(site: string, status: WorkloadStatus): boolean {
-  const unknownRpo = status.conditions.find(({ reason }) => reason === RPO_UNKNOWN);
-  if (status.asPromised === false || unknownRpo === undefined) return false;
-  if (status.primary === site && unknownRpo.message.includes(UNPROTECTED_ROWS)) return false;
-  return (
-    status.conditions.every((each) => each === unknownRpo || each.status === "True") &&
-    status.survives.every(({ now, promised }) => now >= promised) &&
-    status.sites.every(({ problems }) =>
-      problems.every(({ code, unverified }) => unverified !== true || code === "RPO_UNKNOWN"),
-    )
+/** Findings about the stored data. Waiting does not end them, and stopping a site does not add to them. */
+const DATA_FINDINGS: readonly ErrorCode[] = ["COLLATION_VERSION_DIFFERS", "PAGE_CORRUPT"];
+const UNAFFECTED_BY_EVICTION: readonly ErrorCode[] = [
+  ...DATA_FINDINGS,
+  "RPO_UNKNOWN",
+  "DATA_LOSS_UNREVIEWED",
+];
+
+/** An evicted primary switches over, which would expose clients to a finding that only a standby has. */
+function isHealthyEnough(site: string, status: WorkloadStatus): boolean {
+  const problems = workloadProblems(status).filter(({ severity }) => severity !== "warning");
+  const isNewToClients = (code: ErrorCode): boolean =>
+    status.primary === site &&
+    DATA_FINDINGS.includes(code) &&
+    !problems.some((each) => each.code === code && each.location === site);
+  return problems.every(({ code }) => UNAFFECTED_BY_EVICTION.includes(code) && !isNewToClients(code));
+}
+
+/** A switchover replicates asynchronous commits first, but empties unprotected tables. Returns null if there are none. */
+export function whyPrimaryLosesRows({ conditions, primary }: WorkloadStatus): ConditionState | null {
+  const unprotected = conditions.find(
+    ({ reason, message }) => reason === RPO_UNKNOWN && message.includes(UNPROTECTED_ROWS),
   );
+  return unprotected === undefined
+    ? null
+    : falseCondition(
+        "UnprotectedRows",
+        `${primary} is the primary, and stopping it would lose rows: ${unprotected.message}. Make these tables logged, or list them in spec.workload.expendable`,
+      );
 }
 
 /** Returns why the workload needs the site now, or null if it can spare it. A null status is unknown. */
@@ -57,7 +73,7 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
     status.sites.some(
       (each) => each.site === site && each.problems?.some(({ code }) => code === causedByDrain),
     );
-  const isHealthy = status.asPromised === true || isHealthyExceptForRpo(site, status);
+  const isHealthy = status.asPromised === true || isHealthyEnough(site, status);
   // Some plans never tolerate the loss of a site. Waiting cannot make them healthier than their objectives.
   if (!toleratesLoss && !((isHealthy || lacksApplication) && silentSites.length === 0))
     return falseCondition(
@@ -73,7 +89,7 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
       "NoStandbyReady",
       `${site} is the primary, and no standby is ready for a switchover`,
     );
-  return null;
+  return status.primary === site ? whyPrimaryLosesRows(status) : null;
 }
 
 const nodeSchema = z.object({

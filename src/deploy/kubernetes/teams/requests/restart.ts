@@ -1,11 +1,13 @@
 // Replaces the site's pod for a team, which cannot delete pods in the site namespace. If the site is the primary, its
 // agent switches over when it is told to stop.
 import * as z from "zod";
+import { RPO_UNKNOWN } from "../../../../failover/status/conditions.ts";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import { resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
-import type { ConditionState, KubernetesObject } from "../../kubernetes-object.ts";
+import { type ConditionState, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
 import { conditionOf, reportedStatusOf } from "../../reported-status.ts";
+import { whyPrimaryLosesRows } from "../../site/drains/eviction.ts";
 import type { RequestSpec } from "./request-kinds.ts";
 import { expired, progress, type RequestProgress, requestStatusOf } from "./request-status.ts";
 import { blocked, readSitePod, type RequestTask } from "./request-task.ts";
@@ -34,7 +36,8 @@ function healthProblem(workload: WorkloadStatus | ConditionState): string | null
   if (!("conditions" in workload)) return workload.message;
   // Only restarts give the pods the same plan, so they cannot wait for that.
   const isChangingPlans = workload.conditions.some(({ reason }) => reason === "PlansDiffer");
-  const expectedReasons = isChangingPlans ? ["PlansDiffer", "RegionAtRisk"] : [];
+  // Waiting does not end an unknown RPO either, and the restart may bring the plan that does.
+  const expectedReasons = [RPO_UNKNOWN, ...(isChangingPlans ? ["PlansDiffer", "RegionAtRisk"] : [])];
   const first = workload.conditions.find(
     ({ status, reason }) => status !== "True" && !expectedReasons.includes(reason),
   );
@@ -72,14 +75,21 @@ async function begin(task: RestartTask, pod: KubernetesObject | null): Promise<R
       "PlanNotApplied",
       `a new pod would not have the current plan: ${applied?.message}`,
     );
-  const problem =
-    spec.force === true || isAgentDown(pod) ? null : healthProblem(await task.queryWorkload(plan, signal));
+  const workload = spec.force === true || isAgentDown(pod) ? null : await task.queryWorkload(plan, signal);
+  const problem = workload && healthProblem(workload);
   if (problem !== null)
     return progress(
       "Pending",
       "NotHealthy",
       `waiting until the workload is healthy, because a restart could otherwise stop it: ${problem}. To restart anyway, delete this request and create one with force`,
     );
+  const isPrimary =
+    workload !== null &&
+    "primary" in workload &&
+    workload.primary === pod.metadata.labels?.[OPERATOR_LABELS.site];
+  const loss = isPrimary ? whyPrimaryLosesRows(workload) : null;
+  if (loss !== null)
+    return progress("Failed", loss.reason, `${loss.message}. To lose the rows, restart with force`);
   return {
     ...progress("Running", "Stopping", `stopping pod ${pod.metadata.name}`),
     podUid: pod.metadata.uid ?? "",
