@@ -158,6 +158,21 @@ test("a standby is no problem in the metrics, but an outdated status is", () => 
   );
 });
 
+test("the metrics, which need no credentials, name only the application and error codes", () => {
+  const conditions = [
+    { type: "Ready", status: "False", reason: "NoBackup", message: `${repository}: denied` },
+  ];
+  const resource = { ...claim("shop"), metadata: { name: "shop", namespace: "sales" }, spec: specWith() };
+  const samples = applicationSamples(
+    { ...resource, status: { ...state, conditions } },
+    "2027-01-01T10:01:00Z",
+  );
+  assert.deepEqual(
+    new Set(samples.flatMap(({ labels = {} }) => Object.values(labels))),
+    new Set(["sales/shop", "backups", "NO_BACKUP", "failing", "APPLICATION_NOT_PROTECTED", "unknown"]),
+  );
+});
+
 test("under SELinux, a Job shares a volume only with pods of its own level", () => {
   const isRefused = (level: string | undefined, jobLevel: string | undefined) => {
     const spec = {

@@ -90,7 +90,7 @@ export async function runBackupController(
         )
       : Promise.reject(new Error(`the ApplicationBackups cannot be read: ${unsynced.message}`));
   }
-  // Backups go on without metrics, whose absence has an alert.
+  // Backups go on without metrics, whose absence has an alert. They hold no repository, claim or message, so anybody may read them.
   const serving = serveMetrics("application backups", options.listen, collect, signal, {
     allowAnonymous: true,
   }).catch((cause: unknown) => log.error(errorMessage(cause)));
