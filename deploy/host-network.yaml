@@ -121,6 +121,32 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests/status
+    verbs:
+      - patch
+  - apiGroups:
       - apps
     resources:
       - statefulsets

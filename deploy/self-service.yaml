@@ -16,6 +16,8 @@ rules:
       - backuprequests
       - restorerequests
       - restartrequests
+      - reviewrequests
+      - securerequests
     verbs:
       - get
       - list
@@ -39,6 +41,8 @@ rules:
       - backuprequests
       - restorerequests
       - restartrequests
+      - reviewrequests
+      - securerequests
     verbs:
       - get
       - list

@@ -150,7 +150,7 @@ function operatorPods(): readonly DescribedPod[] {
     {
       title: "Gateway",
       where: "In the site namespace.",
-      workload: buildGateways({ ...tunnelled, endpointAddress: "192.0.2.1", hasJoinToken: true }),
+      workload: buildGateways({ ...tunnelled, endpointAddress: "192.0.2.1" }),
       reasons: {
         prepare: PREPARE,
         tunnel: TUNNEL,

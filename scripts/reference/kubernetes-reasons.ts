@@ -16,6 +16,10 @@ const READY: ConditionReasons = {
   ].join("\n\n"),
   rows: [
     ["AsPromised", "The plan is ready"],
+    [
+      "DataLossUnreviewed",
+      "A failover lost more than the RPO objective allows. Run `kubectl outlast review`",
+    ],
     ["NotAsPromised", "The workload does not meet its objectives; the message lists the problems"],
   ],
 };
@@ -32,7 +36,11 @@ const APPLIED: ConditionReasons = {
     ["SecretMissing", "A Secret, or one of its keys, is missing from the plan's namespace"],
     [
       "JoinTokenInvalid",
-      "The join token is incomplete, is a gateway's, belongs to another workload, or is not the one with which this site was created",
+      "The join token is incomplete, is a gateway's, belongs to another workload, or is not the one that this site got first",
+    ],
+    [
+      "GatewayCertificateMissing GatewayCertificateInvalid",
+      "With your own certificates, the Secret has no valid `gateway.crt` and `gateway.key`, so the gateways are not created or changed",
     ],
     ["NoBackupInPlan", "A new plan with user data has no `spec.backup`"],
     ["ProgramUserMissing", "A new plan does not name the user of its program"],
@@ -97,6 +105,8 @@ const SAFE_DEFAULTS: ConditionReasons = {
   rows: [
     ["SafeDefaults", "Nothing is missing"],
     ["TlsMissing", "A plan from release 0.1.0 runs without TLS, and does not say `certificates: none`"],
+    ["NotChecked", "Unknown: such a plan has a join token, but no agent has reported whether it uses TLS"],
+    ["GatewayCertificateMissing", "The gateways of a plan from release 0.1.0 have their site's certificate"],
     ["NoBackupInPlan", "A plan with user data has no `spec.backup`"],
   ],
 };
@@ -153,6 +163,7 @@ const REQUESTS: ConditionReasons = {
       "NotAcknowledged WrongSite",
       "Failed without any effect: a failover lacks `reason` or `allowDataLoss`, or cannot run in this cluster",
     ],
+    ["UnprotectedRows", "Failed without any effect: a restart of the primary would empty unlogged tables"],
     ["Restored", "Failed without any effect: the request is a copy of an earlier one"],
     [
       "NotReached",
@@ -336,6 +347,7 @@ const EVICTABLE: ConditionReasons = {
     ],
     ["NoRedundancy", "The workload would not survive the loss of a site now"],
     ["NoStandbyReady", "The site is the primary, and no standby can take over"],
+    ["UnprotectedRows", "The site is the primary, and a switchover would empty unlogged tables"],
     ["OperationRunning", "A failover, switchover or other operation is running"],
     ["StatusUnknown", "The agents do not respond"],
   ],

@@ -75,7 +75,7 @@ function secrets(): string[] {
         [
           code(names.certificates),
           "Every plan without `certificates: none`",
-          "`join-token`, the same in every cluster. Or, with `certificates: required`, the site's [certificate files](../how-to/security.md#certificate-files). With a user CA, switchover and failover requests also need `user.crt` and `user.key` of a user with the role `operate`, and `accept-loss` to declare sites lost or accept data loss",
+          "`join-token`, the same in every cluster. Or, with `certificates: required`, the site's [certificate files](../how-to/security.md#certificate-files), and `gateway.crt` and `gateway.key` for its gateways. With a user CA, switchover, failover and review requests also need `user.crt` and `user.key` of a user with the role `operate`, and `accept-loss` to declare sites lost or accept data loss",
         ],
         [
           code(names.backup),
@@ -276,9 +276,10 @@ const requests = (): string[] => [
     `- Requests of one kind for one plan run in order, except failovers. One that has not started after ${START_DEADLINE_MS / 60_000} minutes fails.`,
     "- A failover starts only once it has been [confirmed with its own UID](../how-to/kubernetes-failover.md#without-the-plugin), so a copy of it has no effect.",
     "- A finished request has the conditions `Finished` and `Succeeded`, for `kubectl wait`, and stays until it is deleted.",
-    "- Deleting a request cancels a restore. A switchover, failover, backup or restart that has started continues.",
+    "- Deleting a request cancels a restore. Any other request that has started continues.",
     "- Only restores are available for a plan on the host network. Use `kubectl exec` in its pod for the others.",
     "- A restore runs as a Job in the plan's namespace, under the restricted Pod Security level. Whoever may request one can read the backups, and can use any Secret of the namespace as its password.",
+    "- Without `backup.passwordFile`, the Job's init container derives the repository's password from the join token. The restore itself does not get the token.",
     "- The Job uses the plan's `spec.kubernetes.resources.backup`, and the pull secrets of its service account: the plan's `serviceAccountName`, or `default`. It gets no Istio or Linkerd sidecar.",
   ].join("\n"),
   ...Object.entries(REQUEST_KINDS).flatMap(([kind, { spec, description }]) => [

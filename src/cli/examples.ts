@@ -96,6 +96,8 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "outlast kubectl restore shop --target-time '10 minutes ago' --rows-into shop --user app --password-secret app --dry-run",
   ],
   "kubectl restart": ["outlast kubectl restart shop"],
+  "kubectl review": ["outlast kubectl review shop --reason 'orders entered again'"],
+  "kubectl secure": ["outlast kubectl secure shop"],
   status: ["outlast status -f plan.yaml --watch"],
   history: ["outlast history -f plan.yaml"],
   route: ["outlast route -f plan.yaml --from gateway/eu-west"],

@@ -927,3 +927,317 @@ spec:
                 - phase
                 - reason
                 - message
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: reviewrequests.outlast.dev
+  labels:
+    app.kubernetes.io/name: outlast
+spec:
+  group: outlast.dev
+  scope: Namespaced
+  names:
+    kind: ReviewRequest
+    listKind: ReviewRequestList
+    plural: reviewrequests
+    singular: reviewrequest
+    categories:
+      - outlast
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Plan
+          type: string
+          jsonPath: .spec.plan
+        - name: Phase
+          type: string
+          jsonPath: .status.phase
+        - name: Reason
+          type: string
+          jsonPath: .status.reason
+        - name: Message
+          type: string
+          jsonPath: .status.message
+          priority: 1
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: Records that a data loss beyond the RPO objective was reviewed, so that the plan is ready again. A request is carried out once by each cluster in which it is created.
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              properties:
+                plan:
+                  type: string
+                  description: The RecoveryPlan, in the same namespace.
+                  maxLength: 32
+                  pattern: ^[a-z](?:[a-z0-9-]*[a-z0-9])?$
+                reason:
+                  type: string
+                  description: What was done about the lost writes, to record in the history.
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - plan
+                - reason
+              x-kubernetes-validations:
+                - rule: self == oldSelf
+                  message: "a request cannot be changed: create another"
+            status:
+              type: object
+              properties:
+                phase:
+                  type: string
+                  description: Succeeded, Failed and Unknown are final. Unknown means that the operation may have had an effect.
+                  enum:
+                    - Pending
+                    - Running
+                    - Succeeded
+                    - Failed
+                    - Unknown
+                reason:
+                  type: string
+                  description: A machine-readable word.
+                message:
+                  type: string
+                  description: What is happening or has happened, and what to do.
+                output:
+                  type: string
+                  description: The end of the command's output.
+                podUid:
+                  type: string
+                  description: The site's pod on which the request acts.
+                jobName:
+                  type: string
+                  description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
+                startTime:
+                  type: string
+                completionTime:
+                  type: string
+                conditions:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+              required:
+                - phase
+                - reason
+                - message
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: securerequests.outlast.dev
+  labels:
+    app.kubernetes.io/name: outlast
+spec:
+  group: outlast.dev
+  scope: Namespaced
+  names:
+    kind: SecureRequest
+    listKind: SecureRequestList
+    plural: securerequests
+    singular: securerequest
+    categories:
+      - outlast
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Plan
+          type: string
+          jsonPath: .spec.plan
+        - name: Phase
+          type: string
+          jsonPath: .status.phase
+        - name: Reason
+          type: string
+          jsonPath: .status.reason
+        - name: Message
+          type: string
+          jsonPath: .status.message
+          priority: 1
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: Moves a running workload of release 0.1.0 to TLS, and replaces the secrets that were exposed. A request is carried out once by each cluster in which it is created.
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              properties:
+                plan:
+                  type: string
+                  description: The RecoveryPlan, in the same namespace.
+                  maxLength: 32
+                  pattern: ^[a-z](?:[a-z0-9-]*[a-z0-9])?$
+              required:
+                - plan
+              x-kubernetes-validations:
+                - rule: self == oldSelf
+                  message: "a request cannot be changed: create another"
+            status:
+              type: object
+              properties:
+                phase:
+                  type: string
+                  description: Succeeded, Failed and Unknown are final. Unknown means that the operation may have had an effect.
+                  enum:
+                    - Pending
+                    - Running
+                    - Succeeded
+                    - Failed
+                    - Unknown
+                reason:
+                  type: string
+                  description: A machine-readable word.
+                message:
+                  type: string
+                  description: What is happening or has happened, and what to do.
+                output:
+                  type: string
+                  description: The end of the command's output.
+                podUid:
+                  type: string
+                  description: The site's pod on which the request acts.
+                jobName:
+                  type: string
+                  description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
+                startTime:
+                  type: string
+                completionTime:
+                  type: string
+                conditions:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+              required:
+                - phase
+                - reason
+                - message

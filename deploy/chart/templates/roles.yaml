@@ -336,6 +336,32 @@ rules:
       - restartrequests/status
     verbs:
       - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests/status
+    verbs:
+      - patch
 {{- end }}
 {{- if has "balancers" $rights.features }}
   - apiGroups:
@@ -445,6 +471,32 @@ rules:
       - outlast.dev
     resources:
       - restartrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - reviewrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - securerequests/status
     verbs:
       - patch
 {{- end }}

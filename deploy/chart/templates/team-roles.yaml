@@ -17,6 +17,8 @@ rules:
       - backuprequests
       - restorerequests
       - restartrequests
+      - reviewrequests
+      - securerequests
     verbs:
       - get
       - list
@@ -40,6 +42,8 @@ rules:
       - backuprequests
       - restorerequests
       - restartrequests
+      - reviewrequests
+      - securerequests
     verbs:
       - get
       - list

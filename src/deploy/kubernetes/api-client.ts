@@ -28,6 +28,8 @@ const RESOURCES = {
   BackupRequest: "/apis/outlast.dev/v1alpha1 backuprequests",
   RestoreRequest: "/apis/outlast.dev/v1alpha1 restorerequests",
   RestartRequest: "/apis/outlast.dev/v1alpha1 restartrequests",
+  ReviewRequest: "/apis/outlast.dev/v1alpha1 reviewrequests",
+  SecureRequest: "/apis/outlast.dev/v1alpha1 securerequests",
   ApplicationBackup: "/apis/outlast.dev/v1alpha1 applicationbackups",
   ApplicationRestoreRequest: "/apis/outlast.dev/v1alpha1 applicationrestorerequests",
   Job: "/apis/batch/v1 jobs",

@@ -3,21 +3,20 @@
 import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
 import type { ConditionState } from "./kubernetes-object.ts";
 import {
-  appliedSpec,
   declaresCertificates,
   existingSiteObject,
   resolveDefaults,
   usesCurrentDefaults,
 } from "./plan-defaults.ts";
 import type { PlanTurn } from "./plan-turn.ts";
-import { type JoinSecret, readPlanCredentials } from "./teams/join-secret.ts";
+import { CERTIFICATE_KEY, type PlanCredentials, readPlanCredentials } from "./teams/join-secret.ts";
 
 export interface TurnStart {
   /** Its resource has the plan's defaults. */
   readonly turn: PlanTurn;
   readonly Permitted: ConditionState;
-  /** Null if the plan uses no join token. */
-  readonly joinSecret: JoinSecret | null;
+  /** Null if the plan's pods get none. */
+  readonly credentials: PlanCredentials | null;
   /** Why none of the site's objects may be written, or null. */
   readonly refusal: ConditionState | null;
 }
@@ -27,7 +26,7 @@ export async function beginTurn(given: PlanTurn): Promise<TurnStart> {
   const resolved = resolveDefaults(cluster, given.resource);
   const { resource } = "reason" in resolved ? given : resolved;
   const Permitted = await cluster.checkPermission(resource, signal);
-  const start = { turn: { ...given, resource }, Permitted, joinSecret: null, refusal: null };
+  const start = { turn: { ...given, resource }, Permitted, credentials: null, refusal: null };
   if ("reason" in resolved) return { ...start, refusal: resolved };
   const site = existingSiteObject(cluster, resource);
   // An earlier release's site has certificates only if its plan was once permitted to ask for them.
@@ -35,10 +34,9 @@ export async function beginTurn(given: PlanTurn): Promise<TurnStart> {
     site !== undefined && !usesCurrentDefaults(resource) && !isBalancerOnlyResource(resource);
   memory.mayUseOwnCertificate =
     isEarlierSite || (declaresCertificates(resource) && Permitted.status === "True");
-  if (appliedSpec(resource)["certificates"] !== "required") return start;
   const credentials = await readPlanCredentials(cluster.api, resource, site, signal);
-  if ("reason" in credentials) return { ...start, refusal: credentials };
-  const joinSecret = credentials.kind === "token" ? credentials : null;
-  memory.joinToken = joinSecret?.hasCertificateFiles === false ? joinSecret.token : null;
-  return { ...start, joinSecret };
+  if (credentials !== null && "reason" in credentials) return { ...start, refusal: credentials };
+  const { data = {}, joinToken = null } = credentials ?? {};
+  memory.joinToken = joinToken === null || CERTIFICATE_KEY in data ? null : joinToken.token;
+  return { ...start, credentials };
 }

@@ -5,6 +5,7 @@ import { definiteError } from "../../core/outcome.ts";
 import type { RoutingPlan } from "../../core/plan/plan.ts";
 import { YEAR_MS } from "../../core/text/units.ts";
 import { readHolderCrls, readTlsIdentity } from "../../platform/certificates/certificate-directory.ts";
+import { discoverTlsStage } from "../../platform/certificates/discover-stage.ts";
 import { ANONYMOUS_OPERATORS, TOKEN_HOLDER } from "../../platform/certificates/holders.ts";
 import type { SiteToken } from "../../platform/certificates/join-token.ts";
 import { installCrls, type TlsIdentity } from "../../platform/certificates/tls-identity.ts";
@@ -45,9 +46,13 @@ export async function planIdentity(
   directory: string,
   now: Date,
 ): Promise<TlsIdentity | null> {
-  if (plan.certificates !== "required") return null;
+  if (plan.certificates === "none") return null;
   const memory = scope.getStore();
-  if (memory?.joinToken != null) return await tokenIdentity(memory, memory.joinToken, now);
+  const identity = memory?.joinToken == null ? null : await tokenIdentity(memory, memory.joinToken, now);
+  // Like any other client, the operator follows a workload of release 0.1.0 to TLS (ADR 89).
+  if (plan.certificates === undefined)
+    return identity === null || (await discoverTlsStage(plan, identity)) === "clear" ? null : identity;
+  if (identity !== null) return identity;
   if (memory?.mayUseOwnCertificate !== true)
     throw definiteError(
       "CERTIFICATE_MISSING",

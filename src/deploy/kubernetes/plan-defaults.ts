@@ -12,7 +12,7 @@ import type { SiteObjectCache } from "./site/object-cache.ts";
 import { BALANCER_SUFFIX, otherNetworkPlacement, placementKey, sitePlacement } from "./teams/placement.ts";
 
 /** The values of the annotation `outlast.dev/defaults`. */
-export const DEFAULTS = { current: "secure", earlier: "0.1.0" } as const;
+const DEFAULTS = { current: "secure", earlier: "0.1.0" } as const;
 
 /** For a refusal that applies only to a new workload. */
 export const EARLIER_WORKLOAD_REMEDY = `If this cluster instead joins a workload that release 0.1.0 created, annotate the plan with ${OPERATOR_ANNOTATIONS.defaults}=${DEFAULTS.earlier}`;

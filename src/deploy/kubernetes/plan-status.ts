@@ -59,20 +59,22 @@ const MESSAGE_MAX = 32_768;
 export const REQUIRED_FOR_READY = ["Connected", "Routed", "RolesCreated", "BackedUp", "Tested"] as const;
 
 function workloadHealth(workload: WorkloadStatus): ConditionState {
-  const { conditions, next } = workload;
+  const { name, conditions, next } = workload;
   const problems = workloadProblems(workload);
   const first = conditions.find(({ status }) => status !== "True");
   const status = READY_STATUS[`${isHealthy(problems)}`];
   if (status === "True")
     return { status, reason: "AsPromised", message: "the workload is healthy and meets its objectives" };
+  const awaitsReview = problems.some(({ code }) => code === "DATA_LOSS_UNREVIEWED");
   const message = [
     first === undefined ? "the workload does not meet its objectives" : `${first.type}: ${first.message}`,
     ...problems
       .filter(({ severity }) => severity !== "warning")
       .map(({ code, location, cause }) => (location === null ? code : `${location}: ${cause} (${code})`)),
     ...next,
+    ...(awaitsReview ? [`recover the writes that you need, then run: kubectl outlast review ${name} --reason TEXT`] : []),
   ];
-  return { status, reason: first?.reason ?? "NotAsPromised", message: message.join("; ") };
+  return { status, reason: awaitsReview && first?.status !== "False" ? "DataLossUnreviewed" : (first?.reason ?? "NotAsPromised"), message: message.join("; ") };
 }
 
 /**

@@ -64,6 +64,8 @@ export interface ReconcileContext {
 
 export interface PlanMemory extends IdentityMemory {
   readonly writes: WriteMemory;
+  /** Whether the agents that last responded had all completed `outlast secure`. Null until one has responded. */
+  isSecured: boolean | null;
   /** How the operator reaches the sites of a plan with a tunnel, as of the last turn. */
   connector: Connector;
   /** The last result of the checks in the site's pod, if all of them passed (site/checks/pod-checks.ts). */

@@ -27,6 +27,7 @@ import { objectKey } from "./informer.ts";
 import {
   type KubernetesObject,
   type ConditionState,
+  unknownCondition,
   OPERATOR_LABELS,
   reasonFromCode,
 } from "./kubernetes-object.ts";
@@ -40,7 +41,7 @@ import {
 import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
-import { safeDefaultsCondition } from "./safe-defaults-condition.ts";
+import { ENABLE_TLS_GUIDE, safeDefaultsCondition } from "./safe-defaults-condition.ts";
 import { checkClaimOwner } from "./teams/claim-owner.ts";
 import { certificatePermission } from "./teams/permissions.ts";
 import { otherNetworkPlacement, placementKey, sitePlacement } from "./teams/placement.ts";
@@ -51,6 +52,7 @@ const NOT_DEPLOYED = failingConnector("this cluster runs no site of the plan");
 
 export const newPlanMemory = (): PlanMemory => ({
   writes: new Map(),
+  isSecured: null,
   connector: NOT_DEPLOYED,
   podChecks: null,
   enforcedPolicy: null,
@@ -112,7 +114,7 @@ async function writeStatus(
 }
 
 async function reconcileWorkload(start: TurnStart): Promise<PlanResourceStatus> {
-  const { turn, Permitted } = start;
+  const { turn, Permitted, credentials } = start;
   const { cluster, resource } = turn;
   const parsed = parsePlanResource(resource);
   // The operator does not even query the sites of a plan that is not permitted, because it would present its certificate.
@@ -126,17 +128,22 @@ async function reconcileWorkload(start: TurnStart): Promise<PlanResourceStatus> 
         }
       : await applyLocalSite(start, plan);
   const { workload, conditions } = await observeSite(turn, plan, localSite);
+  const { site } = localSite;
+  const SafeDefaults =
+    plan !== null && site !== null && localSite.isApplied
+      ? safeDefaultsCondition(plan, { site, credentials, isSecured: turn.memory.isSecured })
+      : null;
   return buildPlanResourceStatus({
     generation: resource.metadata.generation ?? 0,
-    site: localSite.site,
+    site,
     version: cluster.version,
     applied: localSite.condition,
     localConditions: {
       Permitted,
       ...conditions,
-      ...(plan !== null && localSite.isApplied ? { SafeDefaults: safeDefaultsCondition(plan) } : {}),
+      ...(SafeDefaults === null ? {} : { SafeDefaults }),
     },
-    limitsClients: plan !== null && siteKubernetes(plan, localSite.site ?? "").clientNamespaces !== undefined,
+    limitsClients: plan !== null && siteKubernetes(plan, site ?? "").clientNamespaces !== undefined,
     workload,
     previousConditions: storedConditions(resource),
     now: cluster.clock.wall(),
@@ -237,7 +244,28 @@ export async function queryWorkloadStatus(
 ): Promise<WorkloadStatus | ConditionState> {
   try {
     const responses = await reachSites(plan, memory, () => queryAgents(plan, signal));
-    return aggregateStatus(plan, responses, { wall: clock.wall() });
+    // An agent of release 0.1.0 reports no stage.
+    const stages = responses.flatMap(({ status }) =>
+      status.kind === "known" ? [status.value.tlsStage] : [],
+    );
+    if (stages.length > 0) memory.isSecured = stages.every((stage) => stage === "secured");
+    // Without a status, neither a restart nor a drain replaces a pod with one that the other sites could not reach.
+    if (plan.certificates === "required" && stages.some((stage) => (stage ?? "secured") !== "secured"))
+      return unknownCondition(
+        "TlsMissing",
+        `the plan requires TLS, but the running sites do not use it yet: remove spec.certificates, and follow ${ENABLE_TLS_GUIDE}`,
+      );
+    const losses = responses.flatMap(({ site: location, status }) =>
+      (status.kind === "known" ? (status.value.unreviewedLosses ?? []) : []).map((loss) => ({
+        ...loss,
+        location,
+        definite: true,
+      })),
+    );
+    return withExternalProblems(aggregateStatus(plan, responses, { wall: clock.wall() }), {
+      problems: losses,
+      warnings: [],
+    });
   } catch (cause) {
     if (!(cause instanceof OutlastError)) throw cause;
     const { code, what, next } = cause.failure;

@@ -1,17 +1,35 @@
 // Takes single steps of each kind of request against a stub of the API server.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import type { KubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { UNRESTRICTED } from "../../../src/deploy/kubernetes/teams/permissions.ts";
 import { SITE_NAMESPACE, sitePlacement } from "../../../src/deploy/kubernetes/teams/placement.ts";
-import { stepBackup, stepSwitchover } from "../../../src/deploy/kubernetes/teams/requests/pod-command.ts";
+import {
+  stepBackup,
+  stepReview,
+  stepSecure,
+  stepSwitchover,
+} from "../../../src/deploy/kubernetes/teams/requests/pod-command.ts";
 import type { RequestProgress } from "../../../src/deploy/kubernetes/teams/requests/request-status.ts";
 import { stepRestart } from "../../../src/deploy/kubernetes/teams/requests/restart.ts";
 import { stepRestore } from "../../../src/deploy/kubernetes/teams/requests/restore.ts";
+import { newJoinToken } from "../../../src/platform/certificates/join-token.ts";
+import { runCommand } from "../../../src/platform/runtime/process.ts";
+import { tokenPassword } from "../../../src/storage/backup/repository/token-password.ts";
+import { aggregateStatus } from "../../../src/strategies/status.ts";
 import { parseArguments } from "../../cli/parse.ts";
+import {
+  EXAMPLE_SITES,
+  examplePostgresPlan,
+  siteResponse,
+  withEpochRecord,
+} from "../../failover/status/example-responses.ts";
 
 const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & { spec: object };
 const LIMITS = { limits: { cpu: "2", memory: "4Gi" } };
@@ -113,6 +131,9 @@ test("a command starts only from the stored reason Starting, with options that o
   const started = taskOf(spec, running("Starting"), { stdout: "running\n" });
   await stepSwitchover(started);
   await stepBackup(started);
+  await stepReview(started);
+  await stepSecure(started);
+  assert.equal(started.executed.length, 4);
   for (const argv of started.executed)
     await parseArguments([...argv.slice(argv.indexOf("outlast") + 1), "--file=plan.yaml"]);
   const later = taskOf({}, running("Running"), { stdout: "absent\n" });
@@ -150,6 +171,58 @@ test("a restart does not wait for the plans to agree, but still for a missing st
   assert.equal(await stepWith("RegionAtRisk", "PlansDiffer"), "Running Stopping");
   assert.equal(await stepWith("RegionAtRisk"), "Pending NotHealthy");
   assert.equal(await stepWith("StandbyMissing", "PlansDiffer"), "Pending NotHealthy");
+});
+
+test("a restart does not wait for an unknown RPO, but refuses to empty the primary's unlogged tables", async () => {
+  const stepWith = async (unprotected: string[], site: string, state: RequestProgress | null = null) => {
+    const responses = EXAMPLE_SITES.map((each) => siteResponse(each, withEpochRecord({ unprotected })));
+    const status = aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-01-01T00:00:00Z" });
+    const found = { ...pod, metadata: { ...pod.metadata, labels: { "outlast.dev/site": site } } };
+    return summary(await stepRestart({ ...taskOf({}, state, { found }), queryWorkload: async () => status }));
+  };
+  assert.equal(await stepWith(["role app"], "paris"), "Running Stopping");
+  assert.equal(await stepWith(["table shop.carts"], "london"), "Running Stopping");
+  assert.equal(await stepWith(["table shop.carts"], "paris"), "Failed UnprotectedRows");
+  assert.equal(
+    await stepWith(["role app"], "paris", running("Recovering", "earlier")),
+    "Succeeded Succeeded",
+  );
+});
+
+test("a restore without a password file gets the password that the join token yields, but not the token", async () => {
+  const backup = { repository: plan.spec.backup.repository };
+  const workload = { engine: "postgresql", databases: "yours" };
+  const task = taskOf({}, running("Starting"));
+  await stepRestore({ ...task, plan: { ...plan, spec: { ...plan.spec, workload, backup } } });
+  type Containers = readonly [{ args: string[]; volumeMounts: { name: string }[] }];
+  const { template } = (task.created.at(-1)?.["spec"] ?? {}) as {
+    template: { spec: { initContainers: Containers; containers: Containers } };
+  };
+  const [[init], [restore]] = [template.spec.initContainers, template.spec.containers];
+  const mounts = [init, restore].map(({ volumeMounts }) => volumeMounts.map(({ name }) => name));
+  assert.deepEqual(mounts, [
+    ["data", "certificates", "password"],
+    ["data", "backup", "password"],
+  ]);
+  const file = init.args.at(-1)?.split("=")[1] ?? "";
+  assert.ok(restore.args.includes(`--password-file=${file}`));
+
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-restore-"));
+  const derive = () =>
+    runCommand(
+      [
+        "bin/outlast",
+        ...init.args.map((argument) => argument.replace(file, join(directory.path, "password"))),
+        `--certificates=${directory.path}`,
+      ],
+      { timeoutMs: 60_000 },
+    );
+  assert.match((await derive()).stderr, /JOIN_TOKEN_INVALID/);
+  await writeFile(join(directory.path, "join-token"), newJoinToken("ledger"));
+  assert.equal((await derive()).code, 0);
+  const storage = { kind: "folder", path: "" } as const;
+  const password = await tokenPassword({ storage, passwordFile: "", tokenDirectory: directory.path });
+  assert.equal(readFileSync(join(directory.path, "password"), "utf8"), `${password}\n`);
 });
 
 test("a restart does not succeed before the cluster's Services lead to the workload again", async () => {

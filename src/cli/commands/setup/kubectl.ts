@@ -197,5 +197,12 @@ export function build(): Command {
   request("restart", "Replace this cluster's pod of the plan, to apply a changed plan or image")
     .option("--force", "do not wait until the workload is healthy")
     .action((plan: string, options: Options) => submit("RestartRequest", plan, options));
+  request("review", "Record that you have reviewed a data loss beyond the RPO objective")
+    .requiredOption("--reason <text>", "what was done about the lost writes, to record in the history")
+    .action((plan: string, options: Options) => submit("ReviewRequest", plan, options));
+  request(
+    "secure",
+    "Move a running workload of release 0.1.0 to TLS, and replace the exposed secrets",
+  ).action((plan: string, options: Options) => submit("SecureRequest", plan, options));
   return plugin;
 }

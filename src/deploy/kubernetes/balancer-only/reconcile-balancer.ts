@@ -163,7 +163,9 @@ export async function reconcileBalancer({
     {
       ...conditions,
       Permitted,
-      ...("plan" in parsed && site !== null ? { SafeDefaults: safeDefaultsCondition(parsed.plan) } : {}),
+      ...("plan" in parsed && site !== null
+        ? { SafeDefaults: safeDefaultsCondition(parsed.plan, { site, credentials: null, isSecured: null }) }
+        : {}),
       ...traffic,
       Ready: readyCondition(conditions),
     },

@@ -20,7 +20,6 @@ import {
 import type { PlanTurn } from "../plan-turn.ts";
 import { checkClaimOwner } from "../teams/claim-owner.ts";
 import { applyGatewaySecret } from "../teams/gateway-secret.ts";
-import type { JoinSecret } from "../teams/join-secret.ts";
 import { keylessFilePermissions } from "../teams/node-identity.ts";
 import {
   otherNetworkPlacement,
@@ -126,14 +125,14 @@ async function findConflict(
  * change only together with the site's pod.
  */
 async function applyGateways(
-  { cluster, writer, signal }: PlanTurn,
+  { turn, credentials }: TurnStart,
   options: SiteObjectsOptions,
-  joinSecret: JoinSecret | null,
   endpoint: KubernetesObject,
   templateDigest: string,
 ): Promise<ConditionState | null> {
-  if (joinSecret !== null && gatewayCount(options.plan, options.site) > 0) {
-    const refusal = await applyGatewaySecret(cluster.api, options, joinSecret, signal);
+  const { cluster, writer } = turn;
+  if (credentials !== null && gatewayCount(options.plan, options.site) > 0) {
+    const refusal = await applyGatewaySecret(turn, options, credentials);
     if (refusal !== null) return refusal;
   }
   const lookup = await writer.read(endpoint);
@@ -143,7 +142,7 @@ async function applyGateways(
     writer.markMissing(endpoint);
     return await writer.apply(endpoint); // The next turn has its address.
   }
-  const gateways = buildGateways({ ...options, endpointAddress, hasJoinToken: joinSecret !== null });
+  const gateways = buildGateways({ ...options, endpointAddress });
   const cache = cluster.objectsIn(options.placement.namespace);
   if (cache.unsyncedReason() !== null) return null;
   const pod = cache.pods.get(`${placementKey(options.placement)}-0`);
@@ -192,7 +191,8 @@ function creationRefusal({ cluster, resource }: PlanTurn, plan: Plan): Condition
 }
 
 export async function applyLocalSite(start: TurnStart, plan: Plan): Promise<LocalSiteResult> {
-  const { turn, joinSecret } = start;
+  const { turn } = start;
+  const joinToken = start.credentials?.joinToken ?? null;
   const { cluster, resource, signal } = turn;
   const { api, image, storage, version } = cluster;
   const placement = sitePlacement(resource, cluster.siteNamespace);
@@ -214,7 +214,17 @@ export async function applyLocalSite(start: TurnStart, plan: Plan): Promise<Loca
   if ("reason" in owner) return { site, condition: owner, isApplied: false };
   const unmet = start.refusal ?? creationRefusal(turn, plan);
   if (unmet !== null) return { site, condition: unmet, isApplied: false };
-  const options = { plan, resource, site, placement, image, storage, version, node };
+  const options = {
+    plan,
+    resource,
+    site,
+    placement,
+    image,
+    storage,
+    version,
+    node,
+    hasJoinToken: joinToken !== null,
+  };
   const built = buildSiteObjects(options, cache.claims.get(key));
   const { metadata } = built.claim;
   const annotations = {
@@ -222,7 +232,7 @@ export async function applyLocalSite(start: TurnStart, plan: Plan): Promise<Loca
     ...owner.annotations,
     ...overlayAnnotations(plan, site),
     ...defaultsAnnotations(resource),
-    ...(joinSecret === null ? {} : { [OPERATOR_ANNOTATIONS.joinToken]: joinSecret.tokenId }),
+    ...(joinToken === null ? {} : { [OPERATOR_ANNOTATIONS.joinToken]: joinToken.id }),
   };
   const objects = { ...built, claim: { ...built.claim, metadata: { ...metadata, annotations } } };
   const startedPlan = podPlan(options, cache.pods.get(`${key}-0`));
@@ -250,7 +260,7 @@ export async function applyLocalSite(start: TurnStart, plan: Plan): Promise<Loca
     endpoint === null
       ? null
       : ((await applyClientPolicy(turn.writer, options)) ??
-        (await applyGateways(turn, options, joinSecret, endpoint, objects.templateDigest)));
+        (await applyGateways(start, options, endpoint, objects.templateDigest)));
   const observed = { workload: cache.workloads.get(key) ?? null, pod: cache.pods.get(`${key}-0`) ?? null };
   const claim = cache.claims.get(key) ?? null;
   const condition =

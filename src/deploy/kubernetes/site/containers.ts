@@ -24,6 +24,8 @@ export interface PodOptions {
   readonly image: string;
   readonly placement: SitePlacement;
   readonly labels: Readonly<Record<string, string>>;
+  /** A workload of release 0.1.0 can have a join token although its plan does not require TLS. */
+  readonly hasJoinToken?: boolean;
 }
 
 /**
@@ -99,11 +101,14 @@ export const POD_BALANCER = {
   mounts: [readOnlyMount("east-west")],
 } as const;
 
-export const certificateMounts = ({ certificates }: Plan): readonly object[] =>
-  certificates !== "required" ? [] : [readOnlyMount("certificates")];
+const hasCredentials = ({ plan, hasJoinToken }: PodOptions): boolean =>
+  plan.certificates === "required" || hasJoinToken === true;
 
-export const certificateVolumes = ({ plan, placement }: PodOptions): readonly object[] =>
-  plan.certificates !== "required" ? [] : [secretVolume("certificates", placement.secrets.certificates)];
+export const certificateMounts = (options: PodOptions): readonly object[] =>
+  hasCredentials(options) ? [readOnlyMount("certificates")] : [];
+
+export const certificateVolumes = (options: PodOptions, secretName: string): readonly object[] =>
+  hasCredentials(options) ? [secretVolume("certificates", secretName)] : [];
 
 const TUNNEL_START_MAX_S = 120;
 

@@ -70,7 +70,7 @@ function gatewayContainer(podOptions: PodOptions): object {
       args: ["balancer", "-f", POD_PLAN_FILE, ...ownArgs, ...POD_BALANCER.args],
       settings: containerSettings("network"),
       env: [POD_INDEX, ...POD_BALANCER.env],
-      mounts: [...certificateMounts(plan), ...POD_BALANCER.mounts],
+      mounts: [...certificateMounts(podOptions), ...POD_BALANCER.mounts],
     }),
     ports: [...writerPorts(plan), ...readerPorts(plan)].map(({ name, port }) => ({
       name,
@@ -86,12 +86,9 @@ function gatewayContainer(podOptions: PodOptions): object {
   };
 }
 
-export interface GatewayOptions extends DeployedSite {
-  readonly image: string;
+export interface GatewayOptions extends DeployedSite, Pick<PodOptions, "image" | "hasJoinToken"> {
   /** The cluster IP of the site's endpoint. Many load balancers are unreachable from inside their own cluster. */
   readonly endpointAddress: string;
-  /** The gateways then mount a Secret of their own (../teams/gateway-secret.ts). */
-  readonly hasJoinToken: boolean;
 }
 
 export function buildGateways(options: GatewayOptions): KubernetesObject {
@@ -125,9 +122,7 @@ export function buildGateways(options: GatewayOptions): KubernetesObject {
             PLAN_VOLUME,
             TUN_VOLUME,
             secretVolume("east-west", placement.secrets.eastWest),
-            ...(options.hasJoinToken
-              ? [secretVolume("certificates", gatewaySecretName(placement))]
-              : certificateVolumes(podOptions)),
+            ...certificateVolumes(podOptions, gatewaySecretName(placement)),
           ],
         },
       },

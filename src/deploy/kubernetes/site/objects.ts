@@ -24,6 +24,7 @@ import {
 import { appliedSpec, defaultsAnnotations } from "../plan-defaults.ts";
 import type { SitePlacement } from "../teams/placement.ts";
 import { buildClaim, type SiteStorage } from "./claim.ts";
+import type { PodOptions } from "./containers.ts";
 import { withPodPaths } from "./pod-files.ts";
 import { buildSitePod } from "./pod.ts";
 
@@ -38,8 +39,7 @@ export interface DeployedSite {
   readonly version: string;
 }
 
-export interface SiteObjectsOptions extends DeployedSite {
-  readonly image: string;
+export interface SiteObjectsOptions extends DeployedSite, Pick<PodOptions, "image" | "hasJoinToken"> {
   readonly storage: SiteStorage;
   /** The node that has the site's address, or null in pod networking. */
   readonly node: string | null;

@@ -103,7 +103,7 @@ function agentContainer(options: SitePodOptions): object {
       settings: containerSettings(hasClaims ? "claims-agent" : node === null ? "agent" : "host-agent", data),
       env: [tokenVariable(plan)],
       mounts: [
-        ...certificateMounts(plan),
+        ...certificateMounts(options),
         ...backupMounts(plan),
         ...(hasRolesSecret(plan, site) ? [readOnlyMount("roles")] : []),
         ...(hasClaims ? CLAIM_MOUNTS : []),
@@ -127,7 +127,7 @@ function dnsContainer(options: SitePodOptions): object {
     settings: containerSettings("dns", state),
     env: [tokenVariable(plan), ...env],
     mounts: [
-      ...certificateMounts(plan),
+      ...certificateMounts(options),
       ...(needsDnsSecret(plan) ? [readOnlyMount("dns")] : []),
       ...(geographyVolumes(options).length === 0 ? [] : [readOnlyMount("geography")]),
       ...mounts,
@@ -148,7 +148,7 @@ function backupContainer(options: SitePodOptions): object {
     args: ["backup", "run", "-f", POD_PLAN_FILE, "--folder", directory],
     settings: containerSettings("backup", directory),
     env: [tokenVariable(plan), { name: "PGPASSFILE", value: passwords }, ...unsentRecords],
-    mounts: [...certificateMounts(plan), ...backupMounts(plan)],
+    mounts: [...certificateMounts(options), ...backupMounts(plan)],
   });
 }
 
@@ -160,7 +160,7 @@ function backupExporterContainer(options: SitePodOptions): object {
     role: "backup",
     args: ["backup", "status", "-f", POD_PLAN_FILE, "--site", options.site, "--listen", listen],
     settings: containerSettings("backup"),
-    mounts: [...certificateMounts(options.plan), ...backupMounts(options.plan)],
+    mounts: [...certificateMounts(options), ...backupMounts(options.plan)],
   });
 }
 
@@ -204,7 +204,7 @@ export function buildSitePod(options: SitePodOptions): PodTemplate {
         { name: "shared-memory", emptyDir: { medium: "Memory", sizeLimit: SHARED_MEMORY } },
         PLAN_VOLUME,
         ...(node === null ? [TUN_VOLUME, secretVolume("east-west", secrets.eastWest)] : []),
-        ...certificateVolumes(options),
+        ...certificateVolumes(options, secrets.certificates),
         ...geographyVolumes(options),
         ...(servesClaims(plan, options.site)
           ? claimVolumes({

@@ -12,31 +12,30 @@ import {
 } from "../../../platform/certificates/join-token.ts";
 import { type KubernetesClient, type KubernetesResponse, resourcePath } from "../api-client.ts";
 import { apiErrorCondition, refusedAccount } from "../api-errors.ts";
+import { isBalancerOnlyResource } from "../balancer-only/detect.ts";
 import {
   type ConditionState,
   falseCondition,
   type KubernetesObject,
   OPERATOR_ANNOTATIONS,
 } from "../kubernetes-object.ts";
-import { declaresCertificates, EARLIER_WORKLOAD_REMEDY, usesCurrentDefaults } from "../plan-defaults.ts";
+import {
+  appliedSpec,
+  declaresCertificates,
+  EARLIER_WORKLOAD_REMEDY,
+  usesCurrentDefaults,
+} from "../plan-defaults.ts";
 import { teamSecretNames } from "./placement.ts";
 
-export interface JoinSecret {
-  readonly kind: "token";
-  readonly token: SiteToken;
-  /** Identifies the token, and reveals nothing of it. */
-  readonly tokenId: string;
-  /** All keys of the Secret, in base64. */
+export interface PlanCredentials {
+  /** All keys of the Secret, in base64. Empty if there is none, or if the operator may not read it. */
   readonly data: Readonly<Record<string, string>>;
-  /** The Secret has the user's own certificate too, which takes precedence. */
-  readonly hasCertificateFiles: boolean;
+  /** `id` identifies the token, and reveals nothing of it. */
+  readonly joinToken: { readonly token: SiteToken; readonly id: string } | null;
 }
 
-/** "files" is a user's own certificates, which only the pods read. */
-export type PlanCredentials = JoinSecret | { readonly kind: "files" };
-
-const FILES = { kind: "files" } as const;
-const CERTIFICATE_KEY = "tls.crt";
+/** The user's own certificate, which takes precedence over one from the token. */
+export const CERTIFICATE_KEY = "tls.crt";
 
 const secretSchema = z.object({ data: z.record(z.string(), z.string()).default({}) });
 
@@ -91,9 +90,9 @@ function parseSiteToken(encoded: string, plan: string): SiteToken | string {
 /** Pure. `site` is the claim or StatefulSet of this cluster's site, if there is one. */
 function checkToken(
   resource: KubernetesObject,
-  data: JoinSecret["data"],
+  data: PlanCredentials["data"],
   site: KubernetesObject | undefined,
-): JoinSecret | ConditionState {
+): PlanCredentials | ConditionState {
   const { name, create } = secretOf(resource);
   const invalid = (cause: string, ...more: readonly string[]) =>
     falseCondition(
@@ -110,35 +109,44 @@ function checkToken(
   const tokenId = deriveSecret(token, "token-id").toString("hex").slice(0, 16);
   const { joinToken } = OPERATOR_ANNOTATIONS;
   if (site === undefined || (site.metadata.annotations?.[joinToken] ?? tokenId) === tokenId)
-    return { kind: "token", token, tokenId, data, hasCertificateFiles: CERTIFICATE_KEY in data };
+    return { data, joinToken: { token, id: tokenId } };
   return invalid(
-    "it is not the token with which this site was created",
+    "it is not the token that this site got first",
     `If the earlier token was the wrong one, an administrator must run: kubectl annotate pvc ${site.metadata.name} --namespace=${site.metadata.namespace} ${joinToken}-`,
   );
 }
 
-/** For a plan that uses TLS. `site` is the claim or StatefulSet of this cluster's site, if there is one. */
+/**
+ * Returns null if the plan's pods get no credentials. `site` is the claim or StatefulSet of this cluster's site, if there
+ * is one.
+ */
 export async function readPlanCredentials(
   api: Pick<KubernetesClient, "get">,
   resource: KubernetesObject,
   site: KubernetesObject | undefined,
   signal: AbortSignal,
-): Promise<PlanCredentials | ConditionState> {
+): Promise<PlanCredentials | ConditionState | null> {
+  const { certificates } = appliedSpec(resource);
+  // A workload of release 0.1.0 needs no token, but gets one if there is one, so that it can be secured (ADR 89).
+  const isOptional = certificates === undefined && !isBalancerOnlyResource(resource);
+  if (certificates !== "required" && !isOptional) return null;
   const { name, namespace } = secretOf(resource);
   const mayUseFiles = declaresCertificates(resource);
+  // The passwords of a site that has had a token are derived from it, whichever certificates it uses.
   const hadToken = site?.metadata.annotations?.[OPERATOR_ANNOTATIONS.joinToken] !== undefined;
   const response = await api.get(resourcePath("Secret", namespace, name), signal);
-  if (response.status === 403 && mayUseFiles && !hadToken) return FILES;
-  if (response.status !== 200 && response.status !== 404) return unreadableCondition(resource, response);
   const data = response.status === 200 ? secretSchema.parse(response.body).data : {};
+  if (isOptional && !hadToken && !(JOIN_TOKEN_FILE in data)) return null;
+  if (response.status === 403 && mayUseFiles && !hadToken) return { data, joinToken: null };
+  if (response.status !== 200 && response.status !== 404) return unreadableCondition(resource, response);
   if (CERTIFICATE_KEY in data && !mayUseFiles)
     return falseCondition(
       "PlanRefused",
       `Secret ${name} has certificate files. To use them, set spec.certificates to required; otherwise leave only the key ${JOIN_TOKEN_FILE} in it`,
     );
   if (JOIN_TOKEN_FILE in data) return checkToken(resource, data, site);
-  // The passwords of a site that has had a token are derived from it, whichever certificates it uses.
-  if (mayUseFiles && !hadToken && (CERTIFICATE_KEY in data || !usesCurrentDefaults(resource))) return FILES;
+  if (mayUseFiles && !hadToken && (CERTIFICATE_KEY in data || !usesCurrentDefaults(resource)))
+    return { data, joinToken: null };
   const cause = response.status === 404 ? "does not exist" : `lacks the key ${JOIN_TOKEN_FILE}`;
   return missingCondition(resource, cause, site !== undefined);
 }

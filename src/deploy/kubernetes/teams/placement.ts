@@ -93,8 +93,8 @@ export const placementKey = ({ namespace, name }: SitePlacement): string => `${n
 /** Ends the name of the StatefulSet of a plan without a workload. */
 export const BALANCER_SUFFIX = "-balancer";
 
-/** The Secret that the operator derives from the plan's join token, for the gateway pods. */
-export const gatewaySecretName = ({ name }: SitePlacement): string => `${name}-gateway-token`;
+/** The Secret with the gateway pods' certificate (gateway-secret.ts). */
+export const gatewaySecretName = ({ name }: SitePlacement): string => `${name}-gateway-certificates`;
 
 /** Returns "namespace/name" of the plan to which a site's object belongs. */
 export const planKeyOf = ({

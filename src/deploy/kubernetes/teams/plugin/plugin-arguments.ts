@@ -3,7 +3,16 @@
 // Earlier releases installed kubectl-outlast as another name for outlast, so every command that works with a plan file
 // or a repository still does under that name.
 
-const CLUSTER_VERBS = ["status", "switchover", "failover", "backup", "restore", "restart"];
+const CLUSTER_VERBS = [
+  "status",
+  "switchover",
+  "failover",
+  "backup",
+  "restore",
+  "restart",
+  "review",
+  "secure",
+];
 const BACKUP_COMMANDS = ["init", "now", "run", "list", "expire", "status", "verify", "help"];
 const LOCAL_SOURCE = /^(?:-f|--file(?:=|$)|--repository(?:=|$))/;
 const KUBECTL_OPTION = /^(?:-n|--namespace|--context|--kubeconfig)/;

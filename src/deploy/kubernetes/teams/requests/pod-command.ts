@@ -1,10 +1,11 @@
-// Carries out switchovers and backups by running `outlast` in the site's pod, which has the tunnel, the agent's token
-// and the repository's keys. The operator itself needs none of them.
+// Carries out requests by running `outlast` in the site's pod, which has the tunnel, the agent's token and the
+// repository's keys.
 import * as z from "zod";
 import type { ErrorCode } from "../../../../core/errors/catalogue.ts";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../../../platform/runtime/directories.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
+import { ENABLE_TLS_GUIDE } from "../../safe-defaults-condition.ts";
 import { runningPlan } from "../../site/observed-pod.ts";
 import { awaitClientPath, thenAwaitClientPath } from "./client-path.ts";
 import {
@@ -27,6 +28,8 @@ export interface PodCommand {
   readonly failureCodes: readonly number[];
   /** How to find out what happened if the outcome is unknown. */
   readonly checkAdvice: string;
+  /** Follows the command's error, whose remedy is meant for servers. */
+  readonly failureAdvice?: string;
 }
 
 /** A value is joined to its flag, so that it can never be read as another flag. */
@@ -89,6 +92,30 @@ export const stepBackup = (task: RequestTask<RequestSpec<"BackupRequest">>): Pro
     checkAdvice: "Do not rely on this backup: request another",
   });
 
+export function stepReview(task: RequestTask<RequestSpec<"ReviewRequest">>): Promise<RequestProgress> {
+  const { namespace, name } = task.request.metadata;
+  const options = [...flag("reason", task.spec.reason), ...flag("by", `ReviewRequest ${namespace}/${name}`)];
+  return stepPodCommand(task, {
+    container: "agent",
+    verb: "review",
+    argv: outlastAsUser("review", ...options),
+    timeoutS: 300,
+    failureCodes: FAILURE_CODES,
+    checkAdvice: "If the plan still reports the loss, repeat the request",
+  });
+}
+
+export const stepSecure = (task: RequestTask<RequestSpec<"SecureRequest">>): Promise<RequestProgress> =>
+  stepPodCommand(task, {
+    container: "agent",
+    verb: "secure",
+    argv: ["outlast", "secure"],
+    timeoutS: 3_600,
+    failureCodes: FAILURE_CODES,
+    checkAdvice: "Repeat the request, which continues where this one stopped",
+    failureAdvice: `On Kubernetes, follow ${ENABLE_TLS_GUIDE}`,
+  });
+
 const containers = z.object({
   spec: z.object({ containers: z.array(z.object({ name: z.string() })) }),
   status: z
@@ -144,13 +171,20 @@ export function exitMessage({ code, output }: ExitedState, { verb }: PodCommand)
 /** Pure. */
 function exitProgress(state: ExitedState, command: PodCommand): RequestProgress {
   const { code, output } = state;
-  const { verb, failureCodes, checkAdvice } = command;
+  const { verb, failureCodes, checkAdvice, failureAdvice } = command;
   if (code === 0) return { ...progress("Succeeded", "Succeeded", `outlast ${verb} succeeded`), output };
   const message = exitMessage(state, command);
   if (output.includes("SHUTDOWN_UNCONFIRMED" satisfies ErrorCode))
     return { ...progress("Unknown", "ShutdownUnconfirmed", message), output };
   return failureCodes.includes(code)
-    ? { ...progress("Failed", "CommandFailed", message), output }
+    ? {
+        ...progress(
+          "Failed",
+          "CommandFailed",
+          failureAdvice === undefined ? message : `${message}. ${failureAdvice}`,
+        ),
+        output,
+      }
     : { ...progress("Unknown", "Interrupted", `${message}. ${checkAdvice}`), output };
 }
 

@@ -12,7 +12,7 @@ import { isBalancerOnlyResource } from "../../balancer-only/detect.ts";
 import { sitePlacement } from "../placement.ts";
 import { awaitsApplication } from "./client-path.ts";
 import { stepFailover } from "./failover.ts";
-import { stepBackup, stepSwitchover } from "./pod-command.ts";
+import { stepBackup, stepReview, stepSecure, stepSwitchover } from "./pod-command.ts";
 import { REQUEST_KIND_NAMES, REQUEST_KINDS, type RequestKind, type RequestSpec } from "./request-kinds.ts";
 import {
   advanceStatus,
@@ -45,6 +45,8 @@ const STEPS: {
   BackupRequest: stepBackup,
   RestoreRequest: stepRestore,
   RestartRequest: stepRestart,
+  ReviewRequest: stepReview,
+  SecureRequest: stepSecure,
 };
 
 /** A request is polled at a tenth of its age, within these bounds. */

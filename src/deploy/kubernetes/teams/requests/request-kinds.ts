@@ -104,6 +104,11 @@ const restart = z.object({
     .optional(),
 });
 
+const review = z.object({
+  plan,
+  reason: text("What was done about the lost writes, to record in the history.", 256),
+});
+
 export const REQUEST_KINDS = {
   SwitchoverRequest: {
     spec: switchover,
@@ -123,6 +128,16 @@ export const REQUEST_KINDS = {
   RestartRequest: {
     spec: restart,
     description: "Replaces this cluster's pod of the plan, which applies a changed plan or image.",
+  },
+  ReviewRequest: {
+    spec: review,
+    description:
+      "Records that a data loss beyond the RPO objective was reviewed, so that the plan is ready again.",
+  },
+  SecureRequest: {
+    spec: z.object({ plan }),
+    description:
+      "Moves a running workload of release 0.1.0 to TLS, and replaces the secrets that were exposed.",
   },
 } as const;
 
