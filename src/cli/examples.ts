@@ -10,6 +10,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   rehearse: [
     "outlast rehearse shop.dump",
     "outlast rehearse /mnt/backups/shop --password-file backup.password",
+    "outlast rehearse shop.dump --name shop --records /mnt/records --check 'select count(*) > 100 from orders'",
     "outlast rehearse -f rehearsal.yaml --keep 30m",
   ],
   report: [

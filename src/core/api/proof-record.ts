@@ -58,6 +58,32 @@ const drillConditions = z.object({
 });
 export type DrillConditions = Readonly<z.output<typeof drillConditions>>;
 
+/** Each field but the name is null if it is unknown. `checksum` begins with its algorithm, as in "sha256:…". */
+const backupIdentity = z.object({
+  name: z.string(),
+  time: time.nullable(),
+  bytes: z.number().nullable(),
+  checksum: z.string().nullable(),
+});
+export type BackupIdentity = Readonly<z.output<typeof backupIdentity>>;
+
+const rehearsedBackup = backupIdentity.extend({
+  /** The name of the database or directory in the rehearsal. */
+  source: z.string(),
+  location: z.string(),
+  /** What the backup lacked and Outlast added, in sentences. */
+  additions: z.array(z.string()).readonly(),
+  /** Null for a directory, and unless the tables were listed. `rows` is null if they were not read. */
+  inventory: z
+    .object({
+      tableCount: z.number(),
+      rows: z.number().nullable(),
+      /** The largest first. The smallest are left out if there are thousands. */
+      tables: z.array(z.object({ database: z.string(), table: z.string(), rows: z.number().nullable() })).readonly(),
+    })
+    .nullable(),
+});
+
 export const proofRecordSchema = z.object({
   apiVersion: z.literal(API_VERSION),
   kind: z.literal("ProofRecord"),
@@ -105,6 +131,10 @@ export const proofRecordSchema = z.object({
   checks: z.array(z.object({ name: z.string(), passed: z.boolean().nullable() })).readonly(),
   /** What a rehearsal or a drill from a backup does not show, in sentences. */
   limitations: z.array(z.string()).readonly().optional(),
+  /** Where a rehearsal ran, and as which system user. */
+  runBy: z.object({ host: z.string(), user: z.string() }).optional(),
+  /** The backups that a rehearsal found. */
+  backups: z.array(rehearsedBackup).readonly().optional(),
   /** The ID of the drill, the rehearsal's report or the restored backup, or a failover's epoch. */
   evidence: z.string().nullable(),
   /** Only a complete drill has them. */
@@ -188,6 +218,10 @@ export function describeTest({ type, scope: { name, subject } }: TestIdentity): 
 /** Whether the test ran to its end, whatever it found. */
 export const hasRun = ({ result: { outcome } }: ProofRecord): boolean =>
   outcome === "passed" || outcome === "failed" || outcome === "inconclusive";
+
+/** Whether a rehearsal says nothing about the backup, because its host could not test it. */
+export const isUntested = ({ result }: ProofRecord): boolean =>
+  result.outcome === "not-started" && result.reasons.some(({ code }) => code === "HOST_CANNOT_TEST");
 
 export interface DamagedRecord {
   /** Relative to the location: "NAME/ID.json". */

@@ -34,7 +34,7 @@ export const VERIFY_REHEARSALS_ERRORS = {
     remedy: "Check the exit code and the disk space of the job that writes the dump, and take a new one.",
   },
   ENVIRONMENT_FAILED: {
-    exitCodes: [1],
+    exitCodes: [1, 3],
     meaning: "Outlast's process in the isolated environment of a rehearsal failed or was killed.",
     remedy: "Check free memory and disk space, and that no command of the rehearsal kills other processes.",
   },
@@ -43,6 +43,20 @@ export const VERIFY_REHEARSALS_ERRORS = {
     meaning:
       "This host lacks something that the backup needs, such as a program, a server version, an extension or a key. The backup itself may be sound.",
     remedy: "Install or provide what the message names, and repeat the command.",
+  },
+  INVENTORY_NOT_COMPARED: {
+    exitCodes: [5],
+    meaning:
+      "The tables of the last passing rehearsal could not be read, so a vanished table would go unnoticed. As a warning: those of this rehearsal could not be stored for the next.",
+    remedy:
+      "Check the access to the proof records or, if there are none, to `OUTLAST_STATE`. `--accept-inventory` replaces a damaged file.",
+  },
+  INVENTORY_SHRANK: {
+    exitCodes: [1],
+    meaning:
+      "Since the last passing rehearsal, a database or table has vanished from the backup, or a table with at least 1 000 rows has fallen below a tenth.",
+    remedy:
+      "Check the job that takes the backup. If the change is intended, repeat the rehearsal once with `--accept-inventory`, or with `--exempt-table` for a table such as a queue.",
   },
   ISOLATION_FAILED: {
     exitCodes: [4],

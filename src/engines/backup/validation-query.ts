@@ -31,6 +31,9 @@ export const queryFailedError = (cause: unknown, { database, text }: ValidationQ
     1,
   );
 
-/** A query result counts as true unless it is null, empty, false or 0. A numeric zero has as many decimals as its type. */
+/** Zero or nothing, as a number, an amount, an interval, a bit string, bytes, an array or JSON. MariaDB sends a BIT as raw bytes. */
+const ZERO_OR_EMPTY = /^(?:\\x)?[\s\0"0.,:+\-{}[\]\p{Sc}]*(?:0e[+-]?\d+)?$/iu;
+
+/** A query result counts as true unless it is NULL, false, zero or empty, however its type spells that. */
 export const isTruthyAnswer = (result: string | null): boolean =>
-  result !== null && !["", "0", "f", "false"].includes(result) && !/^-?0\.0+$/.test(result);
+  result !== null && !/^(?:f|false|null)$/i.test(result.trim()) && !ZERO_OR_EMPTY.test(result);

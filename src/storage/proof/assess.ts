@@ -5,6 +5,7 @@ import {
   countsFor,
   describeTest,
   isDatedInFuture,
+  isUntested,
   type ProofRecord,
   type Proofs,
   type TestIdentity,
@@ -82,6 +83,13 @@ function codesOf({ result }: ProofRecord): string {
   return codes.length === 0 ? "" : ` with ${codes.join(", ")}`;
 }
 
+function describeAttempt(record: ProofRecord): string {
+  const { outcome } = record.result;
+  if (isUntested(record))
+    return `ended${codesOf(record)}: ${record.runBy?.host ?? "its host"} cannot test the backup, which may be sound`;
+  return `${outcome === "not-started" ? "could not begin" : `was ${outcome}`}${codesOf(record)}`;
+}
+
 interface Expectation {
   /** What is unknown about such a test makes the health unknown. Otherwise it is a warning. */
   readonly isRequired: boolean;
@@ -116,7 +124,7 @@ function doubtsAbout(latest: ProofRecord, expectation: Expectation): Problem[] {
     return [
       doubt(
         "PROOF_INCONCLUSIVE",
-        `the attempt at ${latest.start} ${latest.result.outcome === "not-started" ? "could not begin" : `was ${latest.result.outcome}`}${codesOf(latest)}`,
+        `the attempt at ${latest.start} ${describeAttempt(latest)}`,
         `remove the cause, then ${retest}`,
       ),
     ];

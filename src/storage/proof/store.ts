@@ -37,6 +37,8 @@ const RECORD_FILE = /^[^./][^/]*\/[^./][^/]*\.json$/;
 interface RecordFiles {
   /** `name` limits the listing to one plan or rehearsal. */
   list(name: string | null): Promise<readonly { readonly file: string; readonly bytes: number }[]>;
+  /** Throws if the location itself is missing. */
+  has(file: string): Promise<boolean>;
   read(file: string): Promise<string>;
   write(file: string, text: string): Promise<void>;
 }
@@ -53,6 +55,7 @@ const directoryFiles = (root: string): RecordFiles => ({
     }
     return files;
   },
+  has: (file) => stat(root).then(async () => (await fileSize(join(root, file))) !== null),
   read: (file) => readUserText(join(root, file)),
   async write(file, text) {
     const [path, { mode, gid }, owner] = [join(root, file), await stat(root), await foreignOwner(root)];
@@ -90,6 +93,7 @@ function oneAtATime(root: string, signal: AbortSignal): RecordFiles {
   }
   return {
     list: (name) => guarded(() => files.list(name)),
+    has: (file) => guarded(() => files.has(file)),
     read: (file) => guarded(() => files.read(file)),
     write: (file, text) => guarded(() => files.write(file, text)),
   };
@@ -102,12 +106,13 @@ async function bucketFiles(location: BucketLocation, signal: AbortSignal): Promi
       (await bucket.objects(name === null ? "" : `${name}/`, signal))
         .map(({ key, bytes }) => ({ file: key.slice(bucket.prefix.length), bytes }))
         .filter(({ file }) => RECORD_FILE.test(file)),
+    has: async (file) => (await bucket.objects(file, signal)).some(({ key }) => key === bucket.prefix + file),
     read: (file) => bucket.readText(file, signal),
     write: (file, text) => bucket.writeText(file, text, signal),
   };
 }
 
-const openFiles = async (location: RecordsLocation, signal: AbortSignal): Promise<RecordFiles> =>
+export const openRecordFiles = async (location: RecordsLocation, signal: AbortSignal): Promise<RecordFiles> =>
   location.kind === "folder" ? oneAtATime(location.path, signal) : await bucketFiles(location, signal);
 
 function reasonOf(cause: unknown, signal: AbortSignal): string {
@@ -138,7 +143,7 @@ export async function readProofs(
   const refuse = (cause: unknown): never => {
     throw unreadableError(location, reasonOf(cause, signal));
   };
-  const files = await openFiles(location, signal).catch(refuse);
+  const files = await openRecordFiles(location, signal).catch(refuse);
   const listing = await files.list(name).catch(refuse);
   if (listing.length > FILES_MAX) throw unreadableError(location, `there are more than ${FILES_MAX} files`);
   const records: ProofRecord[] = [];
@@ -170,7 +175,7 @@ export async function writeProof(
 ): Promise<void> {
   const text = encodeProof(document);
   try {
-    await (await openFiles(location, signal)).write(fileOf(document), text);
+    await (await openRecordFiles(location, signal)).write(fileOf(document), text);
   } catch (cause) {
     throw new OutlastError({
       code: "RECORD_NOT_STORED",

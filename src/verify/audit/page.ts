@@ -1,10 +1,12 @@
 // Renders an audit report as a self-contained HTML page without scripts. Nothing is folded away, so that it prints whole. Pure.
-import { describeTest, type ProofOutcome, type ProofRecord } from "../../core/api/proof-record.ts";
+import { describeTest, isUntested, type ProofOutcome, type ProofRecord } from "../../core/api/proof-record.ts";
 import { type Html, html, pageHead, reportPolicy } from "../../core/text/html.ts";
 import { htmlFact, htmlSection, htmlTable, type Tone } from "../../core/text/html-blocks.ts";
 import { BASE_STYLE } from "../../core/text/html-style.ts";
 import { formatCount, formatLongDuration, formatPlural } from "../../core/text/quantities.ts";
 import { describeDrillRetest } from "../../storage/proof/retests.ts";
+import { describeTotals } from "../rehearsal/inventory/compare.ts";
+import { ADDITIONS_TITLE, describeIdentity, describeLargestTables } from "../rehearsal/report/wording.ts";
 import {
   type AuditedFailure,
   type AuditedTest,
@@ -110,9 +112,20 @@ function measurements(record: ProofRecord): Html {
   return html`${objectives}${figures === "" ? null : label([figures, ""])}`;
 }
 
-function provenance({ versions: { engines, outlast } }: ProofRecord, file: RecordFile): Html | null {
+const outcomeLabel = (record: ProofRecord): Html =>
+  label(isUntested(record) ? ["The host could not test it", "open"] : OUTCOMES[record.result.outcome]);
+
+const backups = (record: ProofRecord): Html[] =>
+  (record.backups ?? []).map(({ source, location, inventory, additions, ...identity }) => {
+    const tables = inventory && `${describeTotals(inventory.tableCount, inventory.rows)}: ${describeLargestTables(inventory.tables, inventory.tableCount)}`;
+    const added = additions.length === 0 ? null : `${ADDITIONS_TITLE}: ${additions.join("; ")}`;
+    return html`${label([`Backup of ${source}: ${describeIdentity(identity)}`, ""])}${[`From ${location}`, tables, added].map(minor)}`;
+  });
+
+function provenance({ runBy, versions: { engines, outlast } }: ProofRecord, file: RecordFile): Html | null {
   const versions = engines.map(({ source, engine, version }) => `${source}: ${engine} ${version}`);
-  return minor([...versions, `outlast ${outlast}`, file].join(" · "));
+  const origin = runBy === undefined ? [] : [`run by ${runBy.user} on ${runBy.host}`];
+  return minor([...origin, ...versions, `outlast ${outlast}`, file].join(" · "));
 }
 
 function checks(record: ProofRecord): Html[] {
@@ -133,7 +146,7 @@ const limitations = (record: ProofRecord): Html[] =>
 
 function runCells(report: AuditReport, file: RecordFile): Html {
   const record = recordOf(report, file);
-  return html`<td>${time(report, record.start)}${label(OUTCOMES[record.result.outcome])}</td>${scopeCell(record)}<td class="prose">${reasons(record)}${record.objectives.length === 0 ? minor("No objectives") : null}${measurements(record)}${checks(record)}${limitations(record)}${provenance(record, file)}</td>`;
+  return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose">${reasons(record)}${record.objectives.length === 0 ? minor("No objectives") : null}${measurements(record)}${checks(record)}${backups(record)}${limitations(record)}${provenance(record, file)}</td>`;
 }
 
 function testSection(report: AuditReport, test: AuditedTest): Html {
@@ -191,7 +204,7 @@ function retestCell(
 function failuresSection(report: AuditReport): Html {
   const rows = report.failures.map((failure) => {
     const record = recordOf(report, failure.record);
-    return html`<td>${time(report, record.start)}${label(OUTCOMES[record.result.outcome])}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${minor(failure.record)}</td>${retestCell(report, failure)}`;
+    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${minor(failure.record)}</td>${retestCell(report, failure)}`;
   });
   return htmlSection(
     "Failures and retests",
@@ -205,7 +218,7 @@ function failuresSection(report: AuditReport): Html {
 function incidentsSection(report: AuditReport): Html {
   const rows = report.incidents.map((file) => {
     const record = recordOf(report, file);
-    return html`<td>${time(report, record.start)}${label(OUTCOMES[record.result.outcome])}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.result.rtoMs === null ? minor("The clients' downtime was not measured.") : null}${provenance(record, file)}</td>`;
+    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.result.rtoMs === null ? minor("The clients' downtime was not measured.") : null}${provenance(record, file)}</td>`;
   });
   return htmlSection(
     "Real incidents",

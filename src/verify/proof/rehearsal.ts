@@ -2,7 +2,8 @@
 import type { ProofRecord } from "../../core/api/proof-record.ts";
 import { type ProofFacts, proofRecord, reasonOfCode } from "../../storage/proof/record.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
-import type { RehearsalResult } from "../rehearsal/result.ts";
+import { largestFirst, totalRows } from "../rehearsal/inventory/compare.ts";
+import type { RehearsalResult, SourceResult } from "../rehearsal/result.ts";
 
 export const rehearsalScope = ({ name }: ProofSubject): ProofRecord["scope"] => ({
   name,
@@ -11,6 +12,36 @@ export const rehearsalScope = ({ name }: ProofSubject): ProofRecord["scope"] => 
   environment: "isolated",
   site: null,
 });
+
+/** These keep a record below the size that readers accept. */
+const TABLES_MAX = 2_000;
+const ADDITIONS_MAX = 200;
+
+const backupsOf = (sources: readonly SourceResult[]): NonNullable<ProofRecord["backups"]> =>
+  sources.flatMap(({ name: source, location, identity, additions, inventory }) =>
+    identity === null
+      ? []
+      : {
+          source,
+          location,
+          ...identity,
+          additions: additions.slice(0, ADDITIONS_MAX / sources.length),
+          inventory: inventory && {
+            tableCount: inventory.tables.length,
+            rows: totalRows(inventory.tables),
+            tables: largestFirst(inventory.tables)
+              .slice(0, TABLES_MAX / sources.length)
+              .map(({ database, table, rows }) => ({ database, table, rows })),
+          },
+        },
+  );
+
+/** An untested backup is recorded as a run that could not begin, so that it counts neither as a failure nor as a run that was due. */
+function resultOf({ outcome, rtoMs, rpoMs, problems }: RehearsalResult["status"]): ProofFacts["result"] {
+  const isUntested = outcome === "untested";
+  const codes = new Set([...(isUntested ? ["HOST_CANNOT_TEST"] : []), ...problems.map(({ code }) => code)]);
+  return { outcome: isUntested ? "not-started" : outcome, rtoMs, rpoMs, reasons: [...codes].map(reasonOfCode) };
+}
 
 /** The output of checks and the messages of errors stay in the report, because they may quote rows. */
 export const rehearsalProof = (
@@ -36,12 +67,7 @@ export const rehearsalProof = (
       measured: measuredMs,
       met,
     })),
-    result: {
-      outcome: status.outcome,
-      rtoMs: status.rtoMs,
-      rpoMs: status.rpoMs,
-      reasons: [...new Set(status.problems.map(({ code }) => code))].map(reasonOfCode),
-    },
+    result: resultOf(status),
     checks: [
       ...status.sources.map(({ name, isRestored }) => ({
         name: `${name} is restored`,
@@ -54,6 +80,8 @@ export const rehearsalProof = (
       ...status.checks.map(({ name, passed }) => ({ name, passed })),
     ],
     limitations: status.limitations,
+    runBy: { host: metadata.host, user: metadata.user },
+    backups: backupsOf(status.sources),
     evidence: metadata.id,
   });
 

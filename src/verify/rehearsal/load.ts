@@ -140,6 +140,7 @@ const toRehearsal = ({ metadata, spec }: RehearsalDocument, context: FileContext
   user: spec.user ?? null,
   services: (servicesInOrder(spec) ?? []).map((service) => serviceOf(service, spec, context)),
   checks: spec.checks.map((check) => checkOf(check, spec, context)),
+  verify: spec.verify ?? "full",
   objectives: {
     rtoMs: spec.objectives.rto === undefined ? null : durationMs(spec.objectives.rto),
     rpoMs: spec.objectives.rpo === undefined ? null : durationMs(spec.objectives.rpo),

@@ -1,21 +1,27 @@
 // Runs a rehearsal from start to end (docs/how-to/rehearse.md).
 //
-//   find the backups ─► check the disk space ─► create the environment ─► restore ─► start ─► check ─► report ─► remove everything
+//   find the backups ─► check the disk space ─► create the environment ─► restore ─► start ─► verify ─► check ─► report ─► remove everything
 //
 // The environment exists before any data is fetched. Repositories are read outside it, so their credentials never enter.
+import { hostname } from "node:os";
+import type { BackupIdentity } from "../../core/api/proof-record.ts";
+import type { BackupRecord } from "../../core/backup.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import { problemFromFailure } from "../../core/problem.ts";
+import { type Problem, problemFromFailure } from "../../core/problem.ts";
 import { newBackupId } from "../../engines/backup/backup-id.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { systemUserName } from "../../platform/runtime/user-name.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
+import { isCausedByHost } from "./blame.ts";
 import { credentialPaths, type EnvironmentPlan, openEnvironment } from "./environment.ts";
 import { hostFileLimitations } from "./host-files/limitations.ts";
-import { type HostData, searchHostData } from "./host-files/search.ts";
-import { concludeRehearsal, type RehearsalResult, withDoubts } from "./result.ts";
+import { type HostData, NO_HOST_DATA, searchHostData } from "./host-files/search.ts";
+import { type BaselineOptions, compareWithBaseline, type SaveBaseline } from "./inventory/baseline.ts";
+import { concludeRehearsal, type Observations, type RehearsalResult, withDoubts } from "./result.ts";
 import { secretMasker } from "./secrets.ts";
 import { type ResolvedSource, resolveSources, type SourceContext } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
@@ -47,6 +53,8 @@ export interface FinishedRehearsal extends AsyncDisposable {
   readonly result: RehearsalResult;
   /** The script that enters the environment; null if the rehearsal failed before there was one. */
   readonly enterCommand: string | null;
+  /** Makes its inventories those with which the next rehearsal is compared. Only for one that has passed. Returns warnings. */
+  saveBaselines(): Promise<Problem[]>;
 }
 
 /** The command that uses the environment. */
@@ -63,15 +71,6 @@ const interruptedError = (purpose: Purpose): OutlastError =>
     },
     130,
   );
-
-/** A recovery would fail in the same way, so a failure is a result. Only a wrong command line or file is not. */
-const recordingFailureIn =
-  (journal: Journal, signal: AbortSignal) =>
-  (cause: unknown): null => {
-    if (!(cause instanceof OutlastError) || signal.aborted || cause.exitCode === 2) throw cause;
-    journal.problems.push({ ...problemFromFailure("failing", cause.failure), location: cause.failure.where });
-    return null;
-  };
 
 export interface RehearsalWorkspace extends Workspace {
   readonly tools: SandboxTools;
@@ -112,6 +111,14 @@ export async function reserveDiskSpace(
   return watchDiskSpace(directory, clock, (error) => stop.abort(error));
 }
 
+/** The ID of a restic snapshot is the SHA-256 of a file that covers all of its data. Other tools keep no checksum of a whole backup. */
+const identityOfRecord = ({ id, at, bytes, snapshot }: BackupRecord): BackupIdentity => ({
+  name: id,
+  time: new Date(at).toISOString(),
+  bytes,
+  checksum: /^[\da-f]{64}$/.test(snapshot) ? `restic-snapshot:${snapshot}` : null,
+});
+
 /** Creates the environment in which the steps run. Disposing of the result stops it. */
 export async function openSteps(
   {
@@ -129,6 +136,7 @@ export async function openSteps(
   for (const { spec: source, engine, server, backup } of sources)
     updateSource(journal, source.name, {
       engine,
+      identity: backup.kind === "repository" ? identityOfRecord(backup.choice.backup) : null,
       version: server?.installation.version ?? null,
       backup: backup.kind === "repository" ? backup.choice.backup.id : null,
     });
@@ -163,55 +171,88 @@ export async function openSteps(
   };
 }
 
+function withoutSecrets(observed: Observations, mask: (text: string) => string): Observations {
+  return {
+    ...observed,
+    unresolvedNames: observed.unresolvedNames.map(mask),
+    sources: observed.sources.map((source) => ({
+      ...source,
+      location: mask(source.location),
+      identity: source.identity && { ...source.identity, name: mask(source.identity.name) },
+      additions: source.additions.map(mask),
+    })),
+    checks: observed.checks.map((check) => ({ ...check, reason: check.reason && mask(check.reason) })),
+    problems: observed.problems.map((each) => ({
+      ...each,
+      cause: mask(each.cause),
+      remedy: mask(each.remedy),
+      location: each.location && mask(each.location),
+    })),
+  };
+}
+
 async function run(
   spec: RehearsalSpec,
+  baselineOptions: BaselineOptions,
   context: RehearsalContext,
   stop: AbortController,
 ): Promise<FinishedRehearsal> {
-  const mask = secretMasker(spec);
   const { clock, signal } = context;
   await using cleanup = new AsyncDisposableStack();
-  const workspace = cleanup.use(await openWorkspace(context));
-  // The search is no part of a recovery, so it comes before the start.
-  const hostData = await findHostData(spec, workspace, context);
-  const { problems: liveData, hiddenFiles, hiddenPaths } = hostData;
+  const baselines: SaveBaseline[] = [];
+  let hostData = NO_HOST_DATA;
+  let start = clock.wall();
+  let journal = newJournal(spec, [], clock);
+  let steps = null as StepContext | null;
+  const id = `${newBackupId(start)}-${spec.name}`;
 
-  const start = clock.wall();
-  const journal = newJournal(spec, hiddenPaths, clock);
-  const recordFailure = recordingFailureIn(journal, signal);
-  function finish(enterCommand: string | null): FinishedRehearsal {
-    const { endPhase: _endPhase, ...observed } = journal;
-    const metadata = {
-      id: `${newBackupId(start)}-${spec.name}`,
-      name: spec.name,
-      start,
-      outlastVersion: outlastVersion(),
-    };
-    const masked = {
-      ...observed,
-      unresolvedNames: observed.unresolvedNames.map(mask),
-      sources: observed.sources.map((source) => ({ ...source, location: mask(source.location) })),
-      checks: observed.checks.map((check) => ({ ...check, reason: check.reason && mask(check.reason) })),
-      problems: observed.problems.map((each) => ({
-        ...each,
-        cause: mask(each.cause),
-        remedy: mask(each.remedy),
-        location: each.location && mask(each.location),
-      })),
-    };
-    const limitations = hostFileLimitations(spec, hostData, observed.sources);
-    const result = withDoubts(concludeRehearsal(spec, metadata, masked, limitations), liveData);
-    return Object.assign(cleanup.move(), { result, enterCommand });
+  /** A bad backup and a host that cannot test it are results. Wrong usage, a refusal and an interruption are not. */
+  function recordFailure(thrown: unknown): void {
+    const cause: unknown = stop.signal.aborted ? stop.signal.reason : thrown;
+    if (!(cause instanceof OutlastError) || (signal.aborted && !stop.signal.aborted)) throw cause;
+    if (cause.exitCode === 2 || cause.failure.code === "ISOLATION_FAILED") throw cause;
+    const { failure } = cause;
+    const isOfHost = isCausedByHost(failure, steps === null ? "find" : "recover");
+    journal.addProblems([problemFromFailure("failing", failure)], failure.where, () => isOfHost);
   }
 
-  const sources = await resolveSources(spec, context).catch(recordFailure);
-  if (sources === null) return finish(null);
-  cleanup.use(await reserveDiskSpace(workspace, sources, 0, context, stop));
-  const steps = cleanup.use(await openSteps({ spec, sources, workspace, hiddenFiles }, journal, context));
-  if (await startCopies(steps).catch(recordFailure)) await startApplication(steps).catch(recordFailure);
-  if (journal.problems.some(({ code }) => code === "ENVIRONMENT_FAILED")) return finish(null);
-  await recordAftermath(steps).catch(recordFailure);
-  return finish(steps.environment.enterCommand);
+  async function recover(): Promise<void> {
+    const workspace = cleanup.use(await openWorkspace(context));
+    // The search is no part of a recovery, so it comes before the start.
+    hostData = await findHostData(spec, workspace, context);
+    const { hiddenFiles, hiddenPaths } = hostData;
+    [start, journal] = [clock.wall(), newJournal(spec, hiddenPaths, clock)];
+    const sources = await resolveSources(spec, context);
+    cleanup.use(await reserveDiskSpace(workspace, sources, 0, context, stop));
+    steps = cleanup.use(await openSteps({ spec, sources, workspace, hiddenFiles }, journal, context));
+    if (!(await startCopies(steps))) return;
+    for (const source of sources) {
+      const save = await compareWithBaseline(source, id, baselineOptions, steps);
+      if (save !== null) baselines.push(save);
+    }
+    journal.endPhase("verification");
+    await startApplication(steps);
+  }
+
+  await recover().then(() => signal.throwIfAborted()).catch(recordFailure);
+  const hasEnded = () => signal.aborted || journal.problems.some(({ code }) => code === "ENVIRONMENT_FAILED");
+  if (steps !== null && !hasEnded()) await recordAftermath(steps).catch(recordFailure);
+
+  const { endPhase: _endPhase, addProblems: _addProblems, ...observed } = journal;
+  const limitations = [...observed.limitations, ...hostFileLimitations(spec, hostData, observed.sources)];
+  const origin = { outlastVersion: outlastVersion(), host: hostname(), user: systemUserName() };
+  const result = concludeRehearsal(
+    spec,
+    { id, name: spec.name, start, ...origin },
+    withoutSecrets({ ...observed, limitations }, secretMasker(spec)),
+  );
+  // A full disk may also hold the report, so the copy is removed first.
+  if (stop.signal.aborted) await cleanup.disposeAsync();
+  return Object.assign(stop.signal.aborted ? new AsyncDisposableStack() : cleanup.move(), {
+    result: withDoubts(result, hostData.problems),
+    enterCommand: hasEnded() ? null : (steps?.environment.enterCommand ?? null),
+    saveBaselines: async () => (await Promise.all(baselines.map((save) => save()))).flat(),
+  });
 }
 
 /** Runs `work` with a context that masks the rehearsal's secrets. If `work` aborts `stop`, the reason is thrown. */
@@ -234,6 +275,10 @@ export async function withRehearsalContext<T>(
   }
 }
 
-/** Throws if the rehearsal cannot begin or is interrupted. A failure of the recovery itself is in the result. */
-export const rehearse = (spec: RehearsalSpec, outer: RehearsalContext): Promise<FinishedRehearsal> =>
-  withRehearsalContext("rehearsal", spec, outer, (context, stop) => run(spec, context, stop));
+/** Throws if the rehearsal is invalid, refused or interrupted. Any other failure is in the result. */
+export const rehearse = (
+  spec: RehearsalSpec,
+  baselineOptions: BaselineOptions,
+  outer: RehearsalContext,
+): Promise<FinishedRehearsal> =>
+  withRehearsalContext("rehearsal", spec, outer, (context, stop) => run(spec, baselineOptions, context, stop));

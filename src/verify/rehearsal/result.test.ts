@@ -13,6 +13,7 @@ const SPEC: RehearsalSpec = {
   user: null,
   services: [],
   checks: [],
+  verify: "full",
   objectives: { rtoMs: null, rpoMs: null },
 };
 
@@ -31,7 +32,7 @@ function problemCodes(...readyAfterMs: (number | null)[]): string[] {
         timeoutMs: 1,
       })),
     },
-    { id: "1", name: "shop", start: "2026-01-05T12:00:00Z", outlastVersion: "0.1.0" },
+    { id: "1", name: "shop", start: "2026-01-05T12:00:00Z", outlastVersion: "0.1.0", host: "db1", user: "ann" },
     {
       phasesMs: { prepare: 0, fetch: 0, restore: 0, replay: 0, start: 0, checks: 0 },
       sources: [],
@@ -39,9 +40,11 @@ function problemCodes(...readyAfterMs: (number | null)[]): string[] {
       checks: [],
       unresolvedNames: [],
       hiddenPaths: [],
+      verificationMs: 0,
+      limitations: [],
       problems: [],
+      isUntested: false,
     },
-    [],
   );
   return status.problems.map(({ code }) => code);
 }

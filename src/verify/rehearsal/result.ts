@@ -1,4 +1,5 @@
 // The result of a rehearsal, as it is stored and printed (docs/reference/rehearsal.md#the-result), and the rules that conclude it. Pure.
+import type { BackupIdentity } from "../../core/api/proof-record.ts";
 import {
   failing,
   isHealthy,
@@ -11,6 +12,7 @@ import {
 import { API_VERSION } from "../../core/results/drill-result.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
 import { formatAge } from "../../failover/status/progress.ts";
+import type { Inventory } from "../../engines/backup/rehearsal-contract.ts";
 import type { Probe, RehearsalSpec } from "./spec.ts";
 
 /** In the order in which they run. Their times add up to the RTO. */
@@ -29,11 +31,19 @@ export interface SourceResult {
   /** Everything up to this time is in the backup. Null if it is unknown. */
   readonly dataTime: string | null;
   readonly isRestored: boolean;
+  /** Null until the backup has been found. */
+  readonly identity: BackupIdentity | null;
+  /** What the backup lacked and Outlast added, in sentences. A real recovery needs it too. */
+  readonly additions: readonly string[];
+  /** Null for a directory, and unless the tables have been listed. */
+  readonly inventory: Inventory | null;
+  /** The ID of the last passing rehearsal, if the inventory was compared with that one's. */
+  readonly comparedWith: string | null;
 }
 
 export interface CheckResult {
   readonly name: string;
-  readonly kind: Probe["kind"];
+  readonly kind: Probe["kind"] | "tables";
   /** Null if it did not run. */
   readonly passed: boolean | null;
   readonly reason: string | null;
@@ -57,6 +67,8 @@ export interface FileCount {
 /** What a rehearsal has observed, however far it got. */
 export interface Observations {
   readonly phasesMs: Readonly<Record<Phase, number>>;
+  /** The time of the built-in verification, which a recovery does not need, and so is no part of the RTO. */
+  readonly verificationMs: number;
   readonly sources: readonly SourceResult[];
   /** `readyAfterMs` counts from the service's own start, and is null if it did not become ready. */
   readonly services: readonly { readonly name: string; readonly readyAfterMs: number | null }[];
@@ -64,7 +76,11 @@ export interface Observations {
   readonly unresolvedNames: readonly string[];
   /** The host's files that the application could not see, because they may be data. */
   readonly hiddenPaths: readonly FileCount[];
+  /** What the result does not show, in sentences. */
+  readonly limitations: readonly string[];
   readonly problems: readonly Problem[];
+  /** A step could not run for a reason that lies in this host. */
+  readonly isUntested: boolean;
 }
 
 export interface RehearsalResult {
@@ -75,9 +91,13 @@ export interface RehearsalResult {
     readonly name: string;
     readonly start: string;
     readonly outlastVersion: string;
+    readonly host: string;
+    /** The system user who ran it. */
+    readonly user: string;
   };
-  readonly status: Omit<Observations, "problems"> & {
-    readonly outcome: "passed" | "failed" | "inconclusive";
+  readonly status: Omit<Observations, "problems" | "isUntested"> & {
+    /** "untested": this host cannot test the backup, which may be sound. */
+    readonly outcome: "passed" | "failed" | "untested" | "inconclusive";
     /** Null unless everything started and every check passed. */
     readonly rtoMs: number | null;
     /** The age of the oldest restored data at the start. Null if that of any source is unknown. */
@@ -87,8 +107,6 @@ export interface RehearsalResult {
     readonly hostPaths: readonly string[];
     /** The user has stated that these need no backup. */
     readonly replaceablePaths: readonly string[];
-    /** What the result does not show, in sentences. */
-    readonly limitations: readonly string[];
     readonly problems: readonly ProblemJson[];
   };
 }
@@ -118,7 +136,7 @@ function objectiveProblems(
     : [];
 }
 
-const uncheckedApplication = ({ checks }: RehearsalSpec, { services }: Observations): Problem[] =>
+const uncheckedApplication = ({ checks }: RehearsalSpec, services: Observations["services"]): Problem[] =>
   services.length === 0 ||
   services.some(({ readyAfterMs }) => readyAfterMs === null) ||
   checks.some(({ probe }) => probe.kind !== "sql")
@@ -146,8 +164,7 @@ export const failedCheckProblems = (checks: readonly CheckResult[]): Problem[] =
 export function concludeRehearsal(
   spec: RehearsalSpec,
   metadata: RehearsalResult["metadata"],
-  observed: Observations,
-  limitations: readonly string[],
+  { isUntested, ...observed }: Observations,
 ): RehearsalResult {
   const { sources, services, checks, phasesMs } = observed;
   const hasRecovered =
@@ -179,12 +196,13 @@ export function concludeRehearsal(
   ];
   const problems = [
     ...observed.problems,
-    ...uncheckedApplication(spec, observed),
+    ...uncheckedApplication(spec, services),
     ...failedCheckProblems(checks),
     ...objectives.flatMap((each) => objectiveProblems(each, hasRecovered)),
   ];
   const health = isHealthy(problems);
-  const outcome = health === false ? "failed" : health === true && hasRecovered ? "passed" : "inconclusive";
+  const doubt = isUntested ? "untested" : "inconclusive";
+  const outcome = health === false ? "failed" : health === true && hasRecovered ? "passed" : doubt;
   return {
     apiVersion: API_VERSION,
     kind: "RehearsalResult",
@@ -197,16 +215,15 @@ export function concludeRehearsal(
       ...observed,
       hostPaths: spec.paths,
       replaceablePaths: spec.replaceablePaths,
-      limitations,
       problems: problems.map(problemJson),
     },
   };
 }
 
-/** Adds reasons to doubt a result. One that had passed becomes inconclusive. */
+/** Adds warnings, or reasons to doubt a result. With the latter, one that had passed becomes inconclusive. */
 export function withDoubts(result: RehearsalResult, doubts: readonly Problem[]): RehearsalResult {
   const { status } = result;
-  const outcome = doubts.length > 0 && status.outcome === "passed" ? "inconclusive" : status.outcome;
+  const outcome = isHealthy(doubts) !== true && status.outcome === "passed" ? "inconclusive" : status.outcome;
   return {
     ...result,
     status: { ...status, outcome, problems: [...status.problems, ...doubts.map(problemJson)] },

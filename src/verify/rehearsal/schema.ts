@@ -113,6 +113,7 @@ export const rehearsalSchema = z.strictObject({
     ...environment,
     services: list(service),
     checks: list(check),
+    verify: oneOf(["full", "schema"]).optional(),
     objectives: z
       .strictObject({ rto: positiveDuration("15m").optional(), rpo: positiveDuration("1h").optional() })
       .default({}),

@@ -32,6 +32,7 @@ export function rehearsalOfRepository(
     user: null,
     services: [],
     checks: [],
+    verify: "full",
     objectives: { rtoMs: null, rpoMs: null },
   };
 }

@@ -17,6 +17,8 @@ export interface RehearsalSpec {
   /** In dependency order. */
   readonly services: readonly ServiceSpec[];
   readonly checks: readonly CheckSpec[];
+  /** With "schema", tables are only listed, and no rows, pages or indexes are read. */
+  readonly verify: "full" | "schema";
   readonly objectives: { readonly rtoMs: number | null; readonly rpoMs: number | null };
 }
 
@@ -53,6 +55,7 @@ export interface CommandSpec {
 }
 
 export type Probe =
+  /** An empty `query.database` stands for the only database that has tables. */
   | { readonly kind: "sql"; readonly server: string; readonly query: ValidationQuery }
   | {
       readonly kind: "http";
@@ -62,8 +65,6 @@ export type Probe =
     }
   | { readonly kind: "tcp"; readonly port: number }
   | { readonly kind: "command"; readonly command: CommandSpec }
-  /** Reads every table of a database server. */
-  | { readonly kind: "tables"; readonly server: string }
   /** Counts the files of a restored directory. */
   | { readonly kind: "files"; readonly directory: string };
 

@@ -1,13 +1,16 @@
 // The steps of a rehearsal in its environment: restore, start, check. Each records what it observes, and throws if the next cannot run.
 import { formatRepositoryLocation } from "../../core/backup.ts";
-import { definiteError, OutlastError } from "../../core/outcome.ts";
+import { definiteError, OutlastError, usageError } from "../../core/outcome.ts";
 import { failing, type Problem } from "../../core/problem.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { runCommandOk } from "../../platform/runtime/process.ts";
 import { backupDriverForEngine } from "../../storage/backup/drivers.ts";
+import { isCausedByHost, isHostProblem } from "./blame.ts";
 import { dataDirectoryOf, type Environment, type EnvironmentPlan } from "./environment.ts";
+import type { ProbeResult } from "./inside/protocol.ts";
+import { describeTotals, totalRows } from "./inventory/compare.ts";
 import {
   type CheckResult,
   failedCheckProblems,
@@ -16,8 +19,11 @@ import {
   PHASES,
   type SourceResult,
 } from "./result.ts";
+import { showProgress } from "./show-progress.ts";
 import type { ResolvedSource, SourceContext } from "./sources.ts";
-import type { CheckSpec, RehearsalSpec } from "./spec.ts";
+import type { CheckSpec, Probe, RehearsalSpec } from "./spec.ts";
+
+type TimedPart = Phase | "verification";
 
 /** The observations while they are being made. Whatever has not happened yet counts as unknown. */
 export interface Journal extends Observations {
@@ -26,9 +32,14 @@ export interface Journal extends Observations {
   readonly services: Observations["services"][number][];
   readonly checks: CheckResult[];
   unresolvedNames: readonly string[];
+  verificationMs: number;
+  readonly limitations: string[];
   readonly problems: Problem[];
+  isUntested: boolean;
   /** Adds the time since the last call to a phase, and returns it. */
-  endPhase(phase: Phase): number;
+  endPhase(phase: TimedPart): number;
+  /** A problem that `isOfHost` is no failure of the backup, and leaves it untested. */
+  addProblems(problems: readonly Problem[], location: string, isOfHost?: (problem: Problem) => boolean): void;
 }
 
 export interface StepContext extends EnvironmentPlan, SourceContext {
@@ -51,6 +62,8 @@ const OUTPUT_MAX = 1_000;
 /** How far a database's clock may be ahead of this host's. */
 const CLOCK_SKEW_MS = 60_000;
 
+const ACTIVITIES = { fetch: "restoring", restore: "loading", start: "starting", verification: "verifying" } as const;
+
 const notRun = ({ name, probe }: CheckSpec): CheckResult => ({
   name,
   kind: probe.kind,
@@ -66,8 +79,9 @@ export function newJournal(
 ): Journal {
   let phaseStartMs = clock.nowMs();
   const phasesMs = Object.fromEntries(PHASES.map((phase) => [phase, 0])) as Record<Phase, number>;
-  return {
+  const journal: Journal = {
     phasesMs,
+    verificationMs: 0,
     sources: sources.map(({ name, repository }) => ({
       name,
       location: formatRepositoryLocation(repository.storage),
@@ -76,19 +90,33 @@ export function newJournal(
       backup: null,
       dataTime: null,
       isRestored: false,
+      identity: null,
+      additions: [],
+      inventory: null,
+      comparedWith: null,
     })),
     services: services.map(({ name }) => ({ name, readyAfterMs: null })),
     checks: checks.map(notRun),
     unresolvedNames: [],
     hiddenPaths,
+    limitations: [],
     problems: [],
+    isUntested: false,
     endPhase(phase) {
       const tookMs = Math.round(clock.nowMs() - phaseStartMs);
       phaseStartMs += tookMs;
-      phasesMs[phase] += tookMs;
+      if (phase === "verification") journal.verificationMs += tookMs;
+      else phasesMs[phase] += tookMs;
       return tookMs;
     },
+    addProblems(problems, location, isOfHost = isHostProblem) {
+      for (const problem of problems) {
+        journal.isUntested ||= isOfHost(problem);
+        journal.problems.push({ ...problem, location, ...(isOfHost(problem) ? { severity: "unknown" } : {}) });
+      }
+    },
   };
+  return journal;
 }
 
 export function updateSource({ sources }: Journal, name: string, changes: Partial<SourceResult>): void {
@@ -100,11 +128,13 @@ export function updateSource({ sources }: Journal, name: string, changes: Partia
 /** Runs a step for one database, directory or service. If it fails, shows that one's log, and names it in the error. */
 async function step(
   name: string,
-  phase: Phase,
+  phase: keyof typeof ACTIVITIES,
   context: StepContext,
   work: () => Promise<unknown>,
 ): Promise<number> {
   try {
+    const directory = phase === "fetch" || phase === "restore" ? dataDirectoryOf(context.workspace, name) : null;
+    await using _progress = showProgress(`${name}: ${ACTIVITIES[phase]}`, directory, context);
     await work();
   } catch (cause) {
     context.journal.endPhase(phase);
@@ -115,12 +145,13 @@ async function step(
     )
       throw cause;
     context.showOutput(`the log of ${name}`, await context.environment.request("logTail", { name }));
+    const exitCode = isCausedByHost(cause.failure, "recover") ? 3 : 1;
     if (phase !== "fetch" || !QUOTES_ROWS.includes(cause.failure.code))
-      throw new OutlastError({ ...cause.failure, where: name }, 1);
+      throw new OutlastError({ ...cause.failure, where: name }, exitCode);
     context.showOutput(`the error of ${name}`, cause.failure.what);
     const what =
       "the server rejected a statement of the backup; the error is printed only to standard error, because it may quote a row";
-    throw new OutlastError({ ...cause.failure, what, where: name }, 1);
+    throw new OutlastError({ ...cause.failure, what, where: name }, exitCode);
   }
   return context.journal.endPhase(phase);
 }
@@ -137,10 +168,11 @@ async function restoreSource(
     const { file, header } = backup;
     const target = { database: spec.dump.database ?? header.database ?? name, user: spec.dump.user ?? null };
     const copy = { programs: server?.installation.programs ?? {}, dataDirectory: directory };
-    await step(name, "restore", context, () =>
-      environment.request("loadDump", { name, engine, file, header, ...target, ...copy }),
-    );
-    return updateSource(journal, name, { isRestored: true });
+    await step(name, "restore", context, async () => {
+      const additions = await environment.request("loadDump", { name, engine, file, header, ...target, ...copy });
+      updateSource(journal, name, { isRestored: true, additions });
+    });
+    return;
   }
   const { repository, choice } = backup;
   context.progress(`${name}: restoring the backup ${choice.backup.id}, ${formatBackupSize(bytes)}`);
@@ -157,7 +189,7 @@ async function restoreSource(
       isRehearsal: true,
     });
     replayedMs = Math.floor(restored.replayedMs);
-    journal.problems.push(...(restored.problems ?? []).map((problem) => ({ ...problem, location: name })));
+    journal.addProblems(restored.problems ?? [], name);
     // Root gets the files back with their owners, but the environment has only one user.
     if (server === null && isRealRoot())
       await runCommandOk(["chown", "-hR", "0:0", "--", directory], { signal, timeoutMs: CHOWN_WITHIN_MS });
@@ -177,8 +209,9 @@ async function readDataTime({ spec: { name, dump } }: ResolvedSource, context: S
   const dataMs = /^\d{9,10}(?:\.\d+)?$/.test(output) ? Number(output) * 1_000 : Number.NaN;
   // A query of the server's clock would make every dump look new. So would a materialized view, which the load refreshes.
   const { fetch, restore, replay, start } = context.journal.phasesMs;
+  const loadedMs = askedMs - fetch - restore - replay - start - context.journal.verificationMs;
   const isClockTime =
-    Math.min(Math.floor(askedMs / 1_000) * 1_000, askedMs - fetch - restore - replay - start) <= dataMs &&
+    Math.min(Math.floor(askedMs / 1_000) * 1_000, loadedMs) <= dataMs &&
     dataMs <= nowMs + 1_000;
   if (reason === null && !isClockTime && dataMs <= nowMs + CLOCK_SKEW_MS)
     return updateSource(context.journal, name, { dataTime: new Date(dataMs).toISOString() });
@@ -192,8 +225,9 @@ async function readDataTime({ spec: { name, dump } }: ResolvedSource, context: S
   );
 }
 
-const isQueried = ({ checks }: RehearsalSpec, database: string): boolean =>
-  checks.some(({ probe }) => probe.kind === "sql" && probe.server === database);
+/** Loading a dump writes new pages and indexes, so only those of other backups can be corrupt. */
+const verifiesStorage = ({ backup }: ResolvedSource, { spec }: StepContext): boolean =>
+  spec.verify === "full" && backup.kind !== "dump";
 
 async function startDatabase(source: ResolvedSource, context: StepContext): Promise<void> {
   const {
@@ -216,54 +250,93 @@ async function startDatabase(source: ResolvedSource, context: StepContext): Prom
     port: server.port,
     path: source.spec.path,
     isFromDump: backup.kind === "dump",
-    verifiesPages: backup.kind !== "dump" && !isQueried(context.spec, name),
   };
+  if (verifiesStorage(source, context))
+    await step(name, "verification", context, () =>
+      context.environment.request("verifyPages", { name, engine, ...copy }),
+    );
   context.progress(`${name}: starting ${engine} ${server.installation.version}`);
   await step(name, "start", context, () => context.environment.request("startDatabase", input));
   await readDataTime(source, context);
+  context.journal.endPhase("start");
 }
 
-async function runCheck(check: CheckSpec, context: StepContext): Promise<CheckResult> {
-  const { reason, output } = await context.environment.request("probe", check);
+function withDatabase(probe: Probe, { journal }: StepContext): Probe {
+  if (probe.kind !== "sql") return probe;
+  const source = journal.sources.find(({ name }) => name === probe.server);
+  if (source?.version === null) throw usageError("the backup is a directory", "--check", "remove the option");
+  if (probe.query.database !== "") return probe;
+  const databases = [...new Set(source?.inventory?.tables.map(({ database }) => database))];
+  if (databases.length > 1)
+    throw usageError(
+      `the backup has several databases: ${databases.join(", ")}`,
+      "--check",
+      `name one before the query, as in '${databases[0]}: QUERY'`,
+    );
+  return { ...probe, query: { ...probe.query, database: databases[0] ?? "" } };
+}
+
+function checkResult(
+  check: Pick<CheckResult, "name" | "kind">,
+  { reason, output }: ProbeResult,
+  showsOutput: boolean,
+  context: StepContext,
+): CheckResult {
   // Masking comes first, so that the cut cannot leave half of a secret.
   const excerpt = context.mask(output).slice(0, OUTPUT_MAX);
   if (reason !== null) context.showOutput(`the output of the check "${check.name}"`, excerpt);
-  return { ...notRun(check), passed: reason === null, reason, output: check.showsOutput ? excerpt : null };
+  return { ...check, passed: reason === null, reason, output: showsOutput ? excerpt : null };
 }
 
-/** A backup that starts can still be empty or unreadable. A database that the user queries is left to those queries. */
-function builtInChecks({ spec, sources, workspace }: StepContext): CheckSpec[] {
-  const common = { showsOutput: true, timeoutMs: BUILT_IN_CHECK_MS };
-  return sources.flatMap(({ spec: { name }, server }): CheckSpec[] => {
-    if (server === null)
-      return [
-        {
-          ...common,
-          name: `${name} has files`,
-          probe: { kind: "files", directory: dataDirectoryOf(workspace, name) },
-        },
-      ];
-    return isQueried(spec, name)
-      ? []
-      : [{ ...common, name: `every table of ${name} is readable`, probe: { kind: "tables", server: name } }];
+async function runCheck(check: CheckSpec, context: StepContext): Promise<CheckResult> {
+  const probe = withDatabase(check.probe, context);
+  // The built-in check has failed already, because it found no database with a table.
+  if (probe.kind === "sql" && probe.query.database === "") return notRun(check);
+  const result = await context.environment.request("probe", { probe, timeoutMs: check.timeoutMs });
+  return checkResult(notRun(check), result, check.showsOutput, context);
+}
+
+async function inspectDatabase(source: ResolvedSource, context: StepContext): Promise<ProbeResult> {
+  const { name } = source.spec;
+  const scope = { readsRows: context.spec.verify === "full", verifiesIndexes: verifiesStorage(source, context) };
+  const inspection = await context.environment.request("inspect", { name, ...scope });
+  if ("reason" in inspection) return inspection;
+  const { inventory, defects } = inspection;
+  updateSource(context.journal, name, { inventory });
+  context.journal.addProblems(defects, name);
+  if (!scope.readsRows)
+    context.journal.limitations.push(
+      `Limited verification (${name}): the tables were not read, and no pages or indexes were verified. Missing rows and damage would go unnoticed.`,
+    );
+  const rows = totalRows(inventory.tables);
+  return { reason: rows === 0 ? "the backup has no rows" : null, output: describeTotals(inventory.tables.length, rows) };
+}
+
+/** A backup that starts can still be empty or unreadable, whatever the user's own checks find. */
+async function verifyCopy(source: ResolvedSource, context: StepContext): Promise<void> {
+  const { name } = source.spec;
+  const tables = context.spec.verify === "full" ? `every table of ${name} is readable` : `${name} has tables`;
+  const files = { kind: "files", directory: dataDirectoryOf(context.workspace, name) } as const;
+  await step(name, "verification", context, async () => {
+    const [check, result] =
+      source.server === null
+        ? [
+            { name: `${name} has files`, kind: files.kind },
+            await context.environment.request("probe", { probe: files, timeoutMs: BUILT_IN_CHECK_MS }),
+          ]
+        : [{ name: tables, kind: "tables" as const }, await inspectDatabase(source, context)];
+    context.journal.checks.push(checkResult(check, result, result.reason === null, context));
   });
 }
 
-/** Restores the backups, starts their databases, and checks that they have data. Returns false if a restore found a problem. */
+/** Restores the backups, starts their databases, and verifies them. Returns false if a restore found a problem. */
 export async function startCopies(context: StepContext): Promise<boolean> {
   const { sources, journal } = context;
   for (const source of sources) await restoreSource(source, context);
-  if (journal.problems.some(({ severity }) => severity === "failing")) return false;
+  if (journal.isUntested || journal.problems.some(({ severity }) => severity === "failing")) return false;
   for (const source of sources) await startDatabase(source, context);
-  journal.endPhase("start");
-  // They come before the application, which could add rows or files to an empty backup.
-  const builtIn: CheckResult[] = [];
-  for (const check of builtInChecks(context)) {
-    const result = await runCheck(check, context);
-    builtIn.push(result.passed ? result : { ...result, output: null });
-  }
-  journal.checks.push(...builtIn);
-  journal.endPhase("checks");
+  // This comes before the application, which could add rows or files to an empty backup.
+  for (const source of sources) await verifyCopy(source, context);
   return true;
 }
 
@@ -286,9 +359,9 @@ export async function startApplication(context: StepContext): Promise<void> {
 /** Returns what has failed so far, as errors, for a caller that cannot go on after a failure. */
 export const failuresOf = ({ problems, checks }: Journal): OutlastError[] =>
   [...problems, ...failedCheckProblems(checks)]
-    .filter(({ severity }) => severity === "failing")
-    .map(({ code, cause, location, remedy }) =>
-      definiteError(code, 1, cause, location ?? "the backup", remedy),
+    .filter((problem) => problem.severity === "failing" || isHostProblem(problem))
+    .map(({ code, severity, cause, location, remedy }) =>
+      definiteError(code, severity === "failing" ? 1 : 3, cause, location ?? "the backup", remedy),
     );
 
 /** A process that was ready once may have died since, whether or not a check noticed. */

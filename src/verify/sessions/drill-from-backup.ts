@@ -3,6 +3,7 @@
 import { dataSites, type Plan } from "../../core/plan/plan.ts";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { checkPlan } from "../../plan/load.ts";
+import { requireSupervisorSandbox } from "../../platform/linux/sandbox/sandbox.ts";
 import { joinNetworkCommand } from "../lab/apply-network.ts";
 import { labSandbox } from "../lab/lab-sandbox.ts";
 import { resolverAddress } from "../lab/lab-config.ts";
@@ -18,7 +19,7 @@ import {
   withRehearsalContext,
 } from "../rehearsal/rehearse.ts";
 import { hostFileLimitations } from "../rehearsal/host-files/limitations.ts";
-import { HIDDEN_PATHS_REMEDY, summariseFileCounts } from "../rehearsal/report/wording.ts";
+import { ADDITIONS_TITLE, additionsOf, HIDDEN_PATHS_REMEDY, summariseFileCounts } from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
 import { newJournal } from "../rehearsal/steps.ts";
@@ -72,6 +73,7 @@ async function run(
 ): Promise<DrillResult> {
   const { plan, request } = session;
   await using workspace = await openWorkspace(context);
+  await requireSupervisorSandbox(workspace.tools, context.signal);
   const start = context.clock.wall();
   const hostData = await findHostData(spec, workspace, context);
   const { problems: liveData, hiddenFiles, hiddenPaths } = hostData;
@@ -139,7 +141,11 @@ async function run(
     {
       extendsHold,
       doubts: () => [...liveData, ...staleBackups()],
-      limitations: () => hostFileLimitations(spec, hostData, steps.journal.sources),
+      limitations: () => [
+        ...steps.journal.limitations,
+        ...additionsOf(steps.journal.sources).map((each) => `${ADDITIONS_TITLE}: ${steps.mask(each)}`),
+        ...hostFileLimitations(spec, hostData, steps.journal.sources),
+      ],
     },
     drill,
   );

@@ -259,18 +259,19 @@ test("an empty directory can be below /var/run, which is a link", async () => {
   assert.equal(code, 0, all);
 });
 
-test("a wrong password, a missing repository and a missing workload each give a failed report", async () => {
+test("a wrong password leaves a backup untested, and a missing repository or workload fails", async () => {
   await writeFile(join(rig.root, "wrong"), "wrong\n", { mode: 0o600 });
-  for (const [args, cause] of [
-    [[rig.repository, "--password-file", "wrong"], /password/],
-    [["absent", "--password-file", rig.passwordFile], /no repository or dump/],
+  for (const [args, exitCode, cause] of [
+    [[rig.repository, "--password-file", "wrong"], 3, /password/],
+    [["absent", "--password-file", rig.passwordFile], 1, /no repository or dump/],
     [
       [rig.repository, "--password-file", rig.passwordFile, "--workload", "other"],
+      1,
       /no backup of "other", only of media/,
     ],
   ] as const) {
     const { code, all, page } = await rig.run(args);
-    assert.equal(code, 1, all);
+    assert.equal(code, exitCode, all);
     assert.match(page.replaceAll("&quot;", '"'), cause);
   }
 });

@@ -1,10 +1,10 @@
 // Rehearses on a small file system.
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import type { RehearsalResult } from "../../../src/verify/rehearsal/result.ts";
 import { createRehearsalRig } from "./rig.ts";
 
 /** Runs the command with a tmpfs of this size on the directory, and then lists what is left on it. */
@@ -24,10 +24,10 @@ test("too little space is reported before the restore, and a disk that fills up 
     ],
   });
   for (const [size, message] of [
-    ["100m", /^outlast: DISK_FULL the restore needs at least/],
-    ["410m", /filler: starting\noutlast: DISK_FULL the rehearsal was stopped/],
+    ["100m", /^DISK_FULL the restore needs at least/],
+    ["410m", /^DISK_FULL the rehearsal was stopped/],
   ] as const) {
-    const rehearse = outlastCommand("rehearse", "-f", file, "--directory", disk);
+    const rehearse = outlastCommand("rehearse", "-f", file, "--directory", disk, "-o", "json");
     const argv = [
       "unshare",
       "--user",
@@ -42,8 +42,9 @@ test("too little space is reported before the restore, and a disk that fills up 
     ];
     const { code, stdout, stderr } = await runCommand(argv, { cwd: rig.root, timeoutMs: 200_000 });
     assert.equal(code, 3, stderr);
-    assert.match(stderr.replace(/^(?:downloading|waiting for another process) .*\n/gm, ""), message);
-    assert.equal(stdout, "");
-    assert.deepEqual(readdirSync(join(rig.root, "rehearsals")), []);
+    // Whatever was left on the disk would follow the JSON.
+    const { status } = JSON.parse(stdout) as RehearsalResult;
+    assert.equal(status.outcome, "untested");
+    assert.match(status.problems.map((each) => `${each.code} ${each.cause}`).join("\n"), message);
   }
 });

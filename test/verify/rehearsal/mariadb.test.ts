@@ -70,6 +70,7 @@ test("a backup keeps its accounts and passwords, at production's address", async
   assert.deepEqual(
     checkOutcomes(status),
     {
+      "every table of shop is readable": true,
       login: true,
       "wrong password": "the command exited with code 1",
       rows: true,

@@ -110,6 +110,7 @@ test("the application's unchanged URL leads to the copy, and nothing reaches the
   assert.deepEqual(
     outcomes,
     {
+      "every table of shop is readable": true,
       deleted: true,
       address: true,
       "default socket": true,

@@ -35,7 +35,8 @@ function processesUsing(directory: string): string[] {
   });
 }
 
-export async function createRehearsalRig() {
+/** Most tests put unrelated backups at one path, so a run is compared with earlier ones only with `keepsBaselines`. */
+export async function createRehearsalRig({ keepsBaselines = false } = {}) {
   const root = await mkdtemp(join(tmpdir(), "outlast-rehearse-"));
   const [copies, repository, passwordFile] = ["copies", "vault", "password"].map((name) =>
     join(root, name),
@@ -48,7 +49,9 @@ export async function createRehearsalRig() {
   const leftovers = () => ({ copies: readdirSync(copies), processes: processesUsing(copies) });
 
   async function run(args: readonly string[], env: Record<string, string> = {}) {
-    const { code, stdout, stderr } = await runCommand(command(args), { cwd: root, env, timeoutMs: 300_000 });
+    const state = env["OUTLAST_STATE"] ?? process.env["OUTLAST_STATE"] ?? join(root, "state");
+    if (!keepsBaselines) await removeTree(join(state, "inventories"));
+    const { code, stdout, stderr } = await runCommand(command(args), { cwd: root, env: { ...env, OUTLAST_STATE: state }, timeoutMs: 300_000 });
     assert.deepEqual(leftovers(), { copies: [], processes: [] }, stderr);
     const result = stdout === "" ? null : (JSON.parse(stdout) as RehearsalResult);
     const page =

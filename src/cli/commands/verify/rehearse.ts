@@ -7,13 +7,16 @@ import { usageError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { driverEnvironment } from "../../../platform/runtime/directories.ts";
+import { driverEnvironment, stateDirectory } from "../../../platform/runtime/directories.ts";
 import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { printJson, printLine, printProgress } from "../../../platform/runtime/print.ts";
 import { persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { prepareEvidenceRoot } from "../../../verify/evidence/prepare-root.ts";
+import { type CommandLineRehearsal, commandLineProofSubject, withCommandLine } from "../../../verify/rehearsal/command-line.ts";
 import { loadRehearsal } from "../../../verify/rehearsal/load.ts";
 import { rehearse } from "../../../verify/rehearsal/rehearse.ts";
+import { rehearsalJunit } from "../../../verify/rehearsal/report/junit.ts";
+import { rehearsalMarkdown } from "../../../verify/rehearsal/report/markdown.ts";
 import { rehearsalPage } from "../../../verify/rehearsal/report/page.ts";
 import { rehearsalText } from "../../../verify/rehearsal/report/text.ts";
 import { rehearsalOfRepository, withTokenDirectory } from "../../../verify/rehearsal/single-backup.ts";
@@ -28,21 +31,25 @@ import { rehearsalProof, rehearsalScope, unfinishedRehearsalProof } from "../../
 import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 
-interface Options {
+interface Options extends CommandLineRehearsal {
   readonly file?: string;
   readonly passwordFile?: string;
-  readonly credentialsFile?: string;
   readonly certificates: string;
   readonly workload?: string;
   readonly directory: string;
   readonly reports: string;
   readonly keep?: number;
-  readonly output: "text" | "json";
+  readonly acceptInventory?: boolean;
+  readonly exemptTable?: readonly string[];
+  readonly output: "text" | "json" | "junit" | "markdown";
 }
 
-const EXIT_CODES = { passed: 0, failed: 1, inconclusive: 5 } as const;
+const EXIT_CODES = { passed: 0, failed: 1, untested: 3, inconclusive: 5 } as const;
 const KEEP_MAX_DAYS = 7;
 const BACKUP_OPTIONS = ["passwordFile", "credentialsFile", "workload"];
+const FILE_OPTIONS = ["name", "check", "verify", "records"];
+
+const collect = (text: string, previous: readonly string[] = []): string[] => [...previous, text];
 
 function rehearsalOfBackup(
   backup: string,
@@ -62,7 +69,11 @@ async function selectRehearsal(
   command: Command,
   onSubject: (subject: ProofSubject | null) => void,
 ): Promise<RehearsalSpec> {
-  if (backup !== undefined && options.file === undefined) return rehearsalOfBackup(backup, options);
+  if (backup !== undefined && options.file === undefined) {
+    const spec = withCommandLine(rehearsalOfBackup(backup, options), options);
+    onSubject(commandLineProofSubject(spec, options));
+    return spec;
+  }
   if (backup !== undefined || options.file === undefined)
     throw usageError(
       "a rehearsal needs either a backup or a file",
@@ -75,6 +86,12 @@ async function selectRehearsal(
       "--password-file, --credentials-file, --workload",
       "set passwordFile, credentialsFile and workload in the rehearsal file",
     );
+  if (givenOptions(command).some((name) => FILE_OPTIONS.includes(name)))
+    throw usageError(
+      "these options apply only to a backup on the command line",
+      "--name, --check, --verify, --records",
+      "set metadata.name, spec.checks, spec.verify and spec.proof.records in the rehearsal file",
+    );
   const { file } = options;
   return await loadRehearsal(file, (document) => onSubject(rehearsalProofSubject(document, file)));
 }
@@ -84,6 +101,8 @@ async function report(result: RehearsalResult, { reports, output }: Options): Pr
   await writeFileAtomic(join(directory, "result.json"), `${JSON.stringify(result, null, 2)}\n`);
   await writeFileAtomic(join(directory, "report.html"), rehearsalPage(result));
   if (output === "json") printJson(result);
+  else if (output === "junit") printLine(rehearsalJunit(result));
+  else if (output === "markdown") printLine(rehearsalMarkdown(result));
   else printLine(`\n${rehearsalText(result)}\n\nReport: ${join(directory, "report.html")}`);
 }
 
@@ -107,7 +126,14 @@ async function run(backup: string | undefined, options: Options, command: Comman
     const spec = withTokenDirectory(selected, options.certificates);
     await prepareEvidenceRoot(options.reports, "--reports");
     if (subject !== null) pending = await beginTest(subject, file, rehearsalScope(subject), context);
-    return Object.assign(await rehearse(spec, context), { spec });
+    const baselines = {
+      records: subject?.location ?? null,
+      stateDirectory: stateDirectory(),
+      namedBy: options.file !== undefined ? "file" : options.name !== undefined ? "option" : "backup",
+      acceptsLosses: options.acceptInventory === true,
+      exemptTables: options.exemptTable ?? [],
+    } as const;
+    return Object.assign(await rehearse(spec, baselines, context), { spec });
   }
   await using rehearsal = await begin().catch(async (cause: unknown) => {
     if (subject === null) throw cause;
@@ -121,7 +147,8 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const needsAgeLimit = spec.objectives.rpoMs === null && status.outcome !== "failed";
   const schedules = needsAgeLimit ? await schedulesOf(subject, signal, pending?.schedules) : [];
   const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
-  const result = withDoubts(rehearsal.result, stale);
+  const judged = withDoubts(rehearsal.result, stale);
+  const result = withDoubts(judged, judged.status.outcome === "passed" ? await rehearsal.saveBaselines() : []);
   try {
     if (subject !== null) await store(subject, rehearsalProof(subject, result, clock.wall()));
   } finally {
@@ -145,6 +172,14 @@ export function build(): Command {
   for (const option of repositoryOptions())
     if ([...BACKUP_OPTIONS, "certificates"].includes(option.attributeName())) command.addOption(option);
   return command
+    .option("--name <name>", "name of the rehearsal; backups with the same name are compared with each other")
+    .option("--check <query>", "query that must return true, as '[DATABASE:] QUERY' (repeatable)", collect)
+    .addOption(
+      new Option("--verify <depth>", "'schema' reads no rows, pages or indexes, for a very large database (default: full)").choices(["full", "schema"]),
+    )
+    .option("--records <location>", "directory or S3 prefix in which to store the proof record; needs --name")
+    .option("--accept-inventory", "accept the tables and rows that have vanished since the last passing rehearsal")
+    .option("--exempt-table <database.table>", "never compare this table again, such as a queue (repeatable)", collect)
     .option("--directory <directory>", "where the copy of the data is made", "/var/tmp")
     .option("--reports <directory>", "where the reports are stored", "rehearsals")
     .addOption(
@@ -152,6 +187,6 @@ export function build(): Command {
         .preset("1h")
         .argParser(durationUpToDays(KEEP_MAX_DAYS, "30m")),
     )
-    .addOption(outputOption())
+    .addOption(outputOption(["text", "json", "junit", "markdown"]))
     .action(run);
 }

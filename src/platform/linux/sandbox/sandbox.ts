@@ -8,7 +8,8 @@ import { definiteError, orThrow, type OutlastError } from "../../../core/outcome
 import type { ProvisioningContext } from "../../provisioning/sources.ts";
 import { provideSystemTools } from "../../provisioning/system-tools.ts";
 import { makeDirectory, writeFileAtomic } from "../../runtime/files/files.ts";
-import { signalProcess, startProcess } from "../../runtime/process.ts";
+import { throwIfInterrupted } from "../../runtime/interrupted.ts";
+import { runCommand, signalProcess, startProcess } from "../../runtime/process.ts";
 import { requireUserNamespaces } from "../user-namespaces.ts";
 import {
   enterScript,
@@ -20,6 +21,7 @@ import {
   type SandboxRoot,
   type SandboxTools,
   setupScript,
+  supervisorProbeCommand,
   supervisorSetupScript,
 } from "./command.ts";
 import {
@@ -49,6 +51,7 @@ export interface Sandbox extends AsyncDisposable {
 }
 
 const STDERR_MAX = 2_000;
+const PROBE_WITHIN_MS = 20_000;
 
 /** Throws NAMESPACES_FORBIDDEN or TOOLS_MISSING. */
 export async function provideSandboxTools(
@@ -58,6 +61,20 @@ export async function provideSandboxTools(
   await requireUserNamespaces(cacheDirectory, signal, progress);
   return orThrow(await provideSystemTools(SANDBOX_TOOLS, cacheDirectory, signal, progress))
     .paths as SandboxTools;
+}
+
+/** Throws NAMESPACES_FORBIDDEN. The restriction applies to root too, and no sysctl lifts it. Call it before long downloads. */
+export async function requireSupervisorSandbox(tools: SandboxTools, signal: AbortSignal): Promise<void> {
+  const { code, stderr } = await runCommand(supervisorProbeCommand(tools), { signal, timeoutMs: PROBE_WITHIN_MS });
+  throwIfInterrupted(signal);
+  if (code === 0) return;
+  throw definiteError(
+    "NAMESPACES_FORBIDDEN",
+    3,
+    `a child of bwrap cannot mount a file system, as under the AppArmor profile bwrap-userns-restrict of Ubuntu 25.04 and later (${stderr.trim().split("\n")[0]})`,
+    tools.bwrap,
+    "unload the profile until the next boot with 'sudo apparmor_parser -R /etc/apparmor.d/bwrap-userns-restrict', or drill on another host; 'outlast rehearse' does not need this",
+  );
 }
 
 export const isolationError = (stderr: string): OutlastError =>

@@ -23,9 +23,9 @@ function changedSinceBackup(
     .filter(({ files }) => files > 0);
 }
 
-/** An SQL check can read files too, for example through file_fdw. */
+/** False if nothing runs but SQL. */
 export const mayReadHostFiles = ({ services, checks }: RehearsalSpec): boolean =>
-  services.length > 0 || checks.length > 0;
+  services.length > 0 || checks.some(({ probe }) => probe.kind !== "sql");
 
 export function hostFileLimitations(
   spec: RehearsalSpec,

@@ -42,7 +42,7 @@ export interface HostData extends HostFileSummary {
   readonly hiddenFiles: readonly Buffer[];
 }
 
-const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [], visiblePaths: [] };
+export const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [], visiblePaths: [] };
 
 const isPermitted = (path: Buffer, mode: number): Promise<boolean> =>
   access(path, mode).then(() => true, ifMissingOrForbidden(false));
@@ -121,12 +121,13 @@ async function search(
   signal: AbortSignal,
 ): Promise<HostData> {
   const paths = await realPaths(spec.paths);
-  const packaged: PackagedFiles = excluded.includes("/usr") ? new Map() : await readPackagedFiles(signal);
+  const seesUsr = mayReadHostFiles(spec) || paths.some((path) => isInPaths(["/usr"], path));
+  const packaged: PackagedFiles = seesUsr && !excluded.includes("/usr") ? await readPackagedFiles(signal) : new Map();
   const { undeclared, live, accepted } = classifyPaths(
     await listEntries(paths, excluded, packaged, signal),
     await realPaths(spec.replaceablePaths),
   );
-  const hiddenFiles = await findUnpackagedFiles(packaged, new Set([...excluded, ...paths]), signal);
+  const hiddenFiles = mayReadHostFiles(spec) ? await findUnpackagedFiles(packaged, new Set([...excluded, ...paths]), signal) : [];
   return {
     problems: [
       ...problemsAbout(

@@ -1,7 +1,6 @@
 // Runs one check or readiness probe in the environment.
 import { OutlastError } from "../../../core/outcome.ts";
 import { formatPlural, formatShortDuration } from "../../../core/text/quantities.ts";
-import { countRows } from "../../../engines/backup/count-rows.ts";
 import type { CopyServer } from "../../../engines/backup/rehearsal-contract.ts";
 import { isTruthyAnswer } from "../../../engines/backup/validation-query.ts";
 import { walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
@@ -33,7 +32,7 @@ const verdict = (hasPassed: boolean, reason: string, output = ""): ProbeResult =
   output,
 });
 
-function serverNamed(name: string, { servers }: ProbeTargets): CopyServer {
+export function serverNamed(name: string, { servers }: ProbeTargets): CopyServer {
   const server = servers.get(name);
   if (server === undefined) throw new RangeError(`the database ${name} has not been started`);
   return server;
@@ -66,23 +65,6 @@ async function probeCommand(
   return verdict(exit.code === 0, `the command ${describeExit(exit)}`, await logTail(logName));
 }
 
-async function probeTables(server: CopyServer, signal: AbortSignal): Promise<ProbeResult> {
-  const tables = await server.tables(signal);
-  const tableCount = [...tables.values()].flat().length;
-  const tablesOf = async (database: string) => tables.get(database) ?? [];
-  const { rows } = await countRows(
-    [...tables.keys()],
-    tablesOf,
-    (query) => server.query(query, signal),
-    signal,
-  );
-  return verdict(
-    rows > 0,
-    "the backup has no rows",
-    `${formatPlural(rows, "row")} in ${formatPlural(tableCount, "table")}`,
-  );
-}
-
 async function probeFiles(directory: string, signal: AbortSignal): Promise<ProbeResult> {
   let files = 0;
   for await (const _entry of walkDirectoryTree(directory)) {
@@ -112,8 +94,6 @@ async function attempt(probe: Probe, targets: ProbeTargets, signal: AbortSignal)
     }
     case "command":
       return await probeCommand(probe.command, targets.logName ?? PROBE_LOG, signal);
-    case "tables":
-      return await probeTables(serverNamed(probe.server, targets), signal);
     case "files":
       return await probeFiles(probe.directory, signal);
     default:
@@ -121,13 +101,13 @@ async function attempt(probe: Probe, targets: ProbeTargets, signal: AbortSignal)
   }
 }
 
-function failureOf(cause: unknown): ProbeResult {
+export function failureOf(cause: unknown): ProbeResult {
   if (!(cause instanceof OutlastError))
     return verdict(false, errorMessage(cause) || String((cause as NodeJS.ErrnoException).code));
   if (cause.failure.code !== "QUERY_REFUSED")
     return verdict(false, `${cause.failure.what}; ${cause.failure.next}`);
   // The server's message can quote a row.
-  const serverError = cause.failure.cause as { readonly code?: string };
+  const serverError = (cause.failure.cause ?? cause) as { readonly code?: string };
   return verdict(
     false,
     `the query failed with error ${serverError.code ?? "unknown"}`,

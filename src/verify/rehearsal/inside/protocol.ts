@@ -1,8 +1,11 @@
 // The requests that a rehearsal sends to the process in its isolated environment. Each request and response is one line of JSON.
 import type { Failure } from "../../../core/outcome.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type {
+  CopyLocation,
   CopyServerSpec,
   DumpLoadTask,
+  Inventory,
   LabPrimarySpec,
 } from "../../../engines/backup/rehearsal-contract.ts";
 import type { CheckAttempt } from "../../drills/application.ts";
@@ -42,11 +45,16 @@ export interface EnvironmentMethods {
     readonly addresses: readonly string[];
     readonly paths: readonly string[];
   }): null;
-  loadDump(input: Named & Omit<DumpLoadTask, "logDirectory">): null;
-  startDatabase(
-    input: Named &
-      Omit<CopyServerSpec, "logDirectory" | "runtimeDirectory" | "tls"> & { readonly verifiesPages: boolean },
-  ): null;
+  /** Returns `LoadedDump.additions`. */
+  loadDump(input: Named & Omit<DumpLoadTask, "logDirectory">): readonly string[];
+  verifyPages(input: Named & Omit<CopyLocation, "logDirectory">): null;
+  startDatabase(input: Named & Omit<CopyServerSpec, "logDirectory" | "runtimeDirectory" | "tls">): null;
+  /** Returns a failed probe's result if a table cannot be read. */
+  inspect(input: {
+    readonly name: string;
+    readonly readsRows: boolean;
+    readonly verifiesIndexes: boolean;
+  }): { readonly inventory: Inventory; readonly defects: readonly Problem[] } | ProbeResult;
   /** Stops a database so that a lab can adopt it. Its SQL checks then go to the lab. Returns `LabPrimary.uncountedLosses`. */
   handOverToLab(input: LabPrimarySpec & { readonly name: string }): readonly string[];
   startService(input: ServiceSpec): null;

@@ -16,7 +16,8 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { makeDirectory, OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { logDirectoryOf, logTail } from "./commands.ts";
-import { runProbe } from "./probes.ts";
+import { inspectCopy } from "./inspect.ts";
+import { runProbe, serverNamed } from "./probes.ts";
 import {
   CA_FILE,
   type EnvironmentResponse,
@@ -113,16 +114,20 @@ function createHandlers(): Handlers {
     },
     async loadDump({ name, engine, ...task }) {
       const logDirectory = await logDirectoryOf(name);
-      await (await driverOf(engine)).loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS));
+      const driver = await driverOf(engine);
+      const loaded = await driver.loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS));
+      return loaded?.additions ?? [];
+    },
+    async verifyPages({ name, engine, ...copy }) {
+      await (await driverOf(engine)).verifyPages?.({ ...copy, logDirectory: await logDirectoryOf(name) });
       return null;
     },
-    async startDatabase({ name, engine, verifiesPages, ...spec }) {
+    async startDatabase({ name, engine, ...spec }) {
       const directories = {
         logDirectory: await logDirectoryOf(name),
         runtimeDirectory: await makeDirectory(join(RUNTIME_DIRECTORY, name)),
       };
       const driver = await driverOf(engine);
-      if (verifiesPages) await driver.verifyPages?.({ ...spec, ...directories });
       const server = await driver.serve(
         { ...spec, ...directories, tls: TLS },
         AbortSignal.timeout(SERVER_START_MS),
@@ -131,6 +136,7 @@ function createHandlers(): Handlers {
       exitSignals.set(name, server.exited);
       return null;
     },
+    inspect: async ({ name, ...scope }) => await inspectCopy(serverNamed(name, targets), scope),
     async handOverToLab({ name, ...lab }) {
       const server = targets.servers.get(name);
       if (server?.handOverToLab === undefined) throw new RangeError(`a lab cannot take over ${name}`);

@@ -4,12 +4,16 @@ import { formatLongDuration } from "../../../core/text/quantities.ts";
 import { textTable } from "../../../core/text/text-table.ts";
 import { PHASES, type RehearsalResult } from "../result.ts";
 import {
+  ADDITIONS_TITLE,
+  additionsOf,
   checkDetail,
   checkLabel,
-  describeObjective,
+  figuresOf,
   headline,
   HIDDEN_PATHS_REMEDY,
+  identitiesOf,
   LIMITATIONS_TITLE,
+  OUTCOME_LABELS,
   SOURCE_COLUMNS,
   sourceCells,
   UNRESOLVED_MEANING,
@@ -23,22 +27,24 @@ const table = (titles: readonly string[], rows: readonly (readonly string[])[]):
         rows,
       ).trimEnd();
 
+const LABEL_WIDTH = 23;
+
+const list = (title: string, items: readonly string[]): string =>
+  items.length === 0 ? "" : [`${title}:`, ...items].join("\n- ");
+
 export function rehearsalText(result: RehearsalResult): string {
-  const { outcome, rtoMs, rpoMs, objectives, phasesMs, sources, checks, unresolvedNames, problems } =
-    result.status;
+  const { outcome, phasesMs, verificationMs, sources, checks, unresolvedNames, problems } = result.status;
   const { limitations, hiddenPaths } = result.status;
-  const objective = (name: string) => describeObjective(objectives.find((each) => each.name === name));
   const phases = PHASES.filter((phase) => phasesMs[phase] > 0).map(
     (phase) => `${phase} ${formatLongDuration(phasesMs[phase])}`,
   );
+  const verification = verificationMs === 0 ? "" : `; not counted: verification ${formatLongDuration(verificationMs)}`;
+  const figures = figuresOf(result).map(([label, value]) => label.padEnd(LABEL_WIDTH) + value);
   const paragraphs = [
-    `Rehearsal ${result.metadata.name}: ${outcome}. ${headline(result)}`,
-    [
-      `Recovery time (RTO)    ${formatLongDuration(rtoMs)} (${objective("rto")})`,
-      ...(phases.length === 0 ? [] : [`  ${phases.join(", ")}`]),
-      `Age of the data (RPO)  ${formatLongDuration(rpoMs)} (${objective("rpo")})`,
-    ].join("\n"),
+    `Rehearsal ${result.metadata.name}: ${OUTCOME_LABELS[outcome]}. ${headline(result)}`,
+    (phases.length === 0 ? figures : figures.toSpliced(1, 0, `  ${phases.join(", ")}${verification}`)).join("\n"),
     table(SOURCE_COLUMNS, sources.map(sourceCells)),
+    identitiesOf(sources).join("\n"),
     table(
       ["Check", "Result", ""],
       checks.map((check) => [check.name, checkLabel(check), checkDetail(check).replaceAll(/\s+/g, " ")]),
@@ -46,7 +52,8 @@ export function rehearsalText(result: RehearsalResult): string {
     unresolvedNames.length === 0
       ? ""
       : `Unresolved names: ${unresolvedNames.join(", ")}\n${UNRESOLVED_MEANING}`,
-    limitations.length === 0 ? "" : [`${LIMITATIONS_TITLE}:`, ...limitations].join("\n- "),
+    list(ADDITIONS_TITLE, additionsOf(sources)),
+    list(LIMITATIONS_TITLE, limitations),
     hiddenPaths.length === 0 ? "" : HIDDEN_PATHS_REMEDY,
     problems
       .filter(({ code }) => code !== "REHEARSAL_CHECK_FAILED")

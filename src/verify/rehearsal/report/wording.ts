@@ -1,6 +1,9 @@
 // The sentences and labels that the terminal and the HTML report of a rehearsal share. Pure.
-import { formatLongDuration, formatPlural } from "../../../core/text/quantities.ts";
+import type { BackupIdentity } from "../../../core/api/proof-record.ts";
+import { formatCount, formatLongDuration, formatPlural } from "../../../core/text/quantities.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
+import { formatBackupSize } from "../../../storage/backup/output/listing.ts";
+import { largestFirst, qualifiedName } from "../inventory/compare.ts";
 import type {
   CheckResult,
   FileCount,
@@ -22,17 +25,28 @@ export const PHASE_MEANINGS: Readonly<Record<Phase, string>> = {
 export const UNRESOLVED_MEANING =
   "Nothing in the rehearsal provides these names. Each may be a dependency that the recovery plan lacks.";
 export const LIMITATIONS_TITLE = "Limits of this result";
+export const ADDITIONS_TITLE = "Added by Outlast, and needed in a real recovery too";
 export const HIDDEN_PATHS_REMEDY =
   "If the application or a check needs hidden files, restore them with spec.directories, or list them in spec.paths and spec.replaceablePaths if you can recreate them.";
 
 const NAMED_MAX = 8;
+const TABLES_MAX = 20;
 
 export const describeFileCount = ({ path, files }: FileCount): string =>
   `${path} (${formatPlural(files, "file")})`;
 
+export const summariseList = (items: readonly string[], namedMax = NAMED_MAX): string =>
+  items.slice(0, namedMax).join(", ") + (items.length > namedMax ? ` and ${items.length - namedMax} more` : "");
+
 export const summariseFileCounts = (counts: readonly FileCount[], namedMax = NAMED_MAX): string =>
-  counts.slice(0, namedMax).map(describeFileCount).join(", ") +
-  (counts.length > namedMax ? ` and ${counts.length - namedMax} more` : "");
+  summariseList(counts.map(describeFileCount), namedMax);
+
+export const OUTCOME_LABELS = {
+  passed: "passed",
+  failed: "failed",
+  untested: "not tested",
+  inconclusive: "inconclusive",
+} as const satisfies Record<RehearsalResult["status"]["outcome"], string>;
 
 const DOUBTS: Readonly<Record<string, string>> = {
   REHEARSAL_BACKUP_STALE: "the backup is stale",
@@ -45,6 +59,9 @@ export function headline({ status: { outcome, rtoMs, services, problems } }: Reh
     services.length === 0
       ? "The backup was restored and passed its checks"
       : "The application recovered and passed its checks";
+  if (outcome === "untested") return "This host cannot test the backup, which may be sound.";
+  if (problems.some(({ code }) => code === "INVENTORY_SHRANK"))
+    return "The backup lacks data that the last passing one had.";
   if (rtoMs === null)
     return outcome === "inconclusive"
       ? "It could not be shown that the recovery succeeded."
@@ -66,6 +83,43 @@ export const describeObjective = (objective: ObjectiveResult | undefined): strin
   objective === undefined
     ? "no objective"
     : `objective ${formatDurationMs(objective.limitMs)}: ${objective.met === null ? "not judged" : objective.met ? "met" : "missed"}`;
+
+/** The labels and values at the top of a report. */
+export function figuresOf({ metadata, status }: RehearsalResult): [label: string, value: string][] {
+  const against = (name: string) => describeObjective(status.objectives.find((each) => each.name === name));
+  return [
+    ["Recovery time (RTO)", `${formatLongDuration(status.rtoMs)} (${against("rto")})`],
+    ["Age of the data (RPO)", `${formatLongDuration(status.rpoMs)} (${against("rpo")})`],
+    ["Run by", `${metadata.user} on ${metadata.host}, ${formatTime(metadata.start)}`],
+  ];
+}
+
+export const describeIdentity = ({ name, time, bytes, checksum }: BackupIdentity): string =>
+  [name, time && formatTime(time), bytes === null ? null : formatBackupSize(bytes), checksum]
+    .filter(Boolean)
+    .join(", ");
+
+export const identitiesOf = (sources: readonly SourceResult[]): string[] =>
+  sources.flatMap(({ name, identity }) => (identity === null ? [] : `${name}: ${describeIdentity(identity)}`));
+
+export const additionsOf = (sources: readonly SourceResult[]): string[] =>
+  sources.flatMap(({ name, additions }) => additions.map((each) => `${name}: ${each}`));
+
+/** "shop.orders (2 000), shop.customers (3)". `count` is that of all tables, of which `tables` are the largest. */
+export function describeLargestTables(
+  tables: readonly { readonly database: string; readonly table: string; readonly rows: number | null }[],
+  count = tables.length,
+): string {
+  const named = largestFirst(tables)
+    .slice(0, TABLES_MAX)
+    .map((table) => `${qualifiedName(table)} (${formatCount(table.rows)})`);
+  return named.join(", ") + (count > named.length ? ` and ${formatCount(count - named.length)} more` : "");
+}
+
+export const describeTables = (sources: readonly SourceResult[]): string[] =>
+  sources.flatMap(({ name, inventory }) =>
+    inventory?.tables.length ? `${name}: ${describeLargestTables(inventory.tables)}` : [],
+  );
 
 export const checkLabel = ({ passed }: CheckResult): string =>
   passed === null ? "not run" : passed ? "passed" : "FAILED";

@@ -1,0 +1,125 @@
+// Tests what a rehearsal concludes from night to night, and the evidence that it leaves.
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { hostname, userInfo } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { outlastCommand, runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { readProofs } from "../../../src/storage/proof/store.ts";
+import { rehearsalJunit } from "../../../src/verify/rehearsal/report/junit.ts";
+import { rehearsalMarkdown } from "../../../src/verify/rehearsal/report/markdown.ts";
+import type { RehearsalResult } from "../../../src/verify/rehearsal/result.ts";
+import {
+  POSTGRESQL_PASSWORD,
+  type PostgresqlServer,
+  startPostgresqlServer,
+} from "../../engines/targets/servers/postgresql-server.ts";
+import { NET } from "../../support/loopback.ts";
+import { createRehearsalRig, type RehearsalRig } from "./rig.ts";
+
+let rig: RehearsalRig;
+let live: PostgresqlServer;
+
+before(async () => {
+  rig = await createRehearsalRig({ keepsBaselines: true });
+  live = await startPostgresqlServer(`127.${NET}.0.1`);
+  await live.sql("CREATE TABLE jobs AS SELECT generate_series(1, 2000) AS id; CREATE TABLE notes (id int)", "shop");
+});
+after(async () => {
+  await live[Symbol.asyncDispose]();
+  await rig[Symbol.asyncDispose]();
+});
+
+async function dump(file: string, ...options: string[]): Promise<string> {
+  await runCommandOk([join(live.programs, "pg_dump"), "-Fc", "-f", file, ...options, "shop"], {
+    cwd: rig.root,
+    env: { PGHOST: live.host, PGUSER: "admin", PGPASSWORD: POSTGRESQL_PASSWORD },
+  });
+  return file;
+}
+
+const outlast = (...args: string[]) => runCommand(outlastCommand(...args), { cwd: rig.root, timeoutMs: 120_000 });
+
+async function expectExit(exitCode: number, ...args: string[]) {
+  const run = await rig.run(args);
+  assert.equal(run.code, exitCode, run.all);
+  return run;
+}
+
+test("without a file, a backup is compared with the last passing one of its series, until the change is accepted", async () => {
+  const first = await expectExit(0, await dump("shop-2027-01-01.dump"));
+  assert.match(first.status.limitations.join(), /^Not compared/);
+  await expectExit(0, await dump("crm-2027-01-02.dump", "-T", "jobs"));
+  const emptied = await expectExit(1, await dump("shop-2027-01-02.dump", "--exclude-table-data=jobs"));
+  assert.match(emptied.status.problems[0]?.cause ?? "", /jobs has fallen from 2 000 to 0 rows$/);
+  const [queue = ""] = /shop\.\S*jobs/.exec(emptied.json) ?? [];
+
+  // A failed run keeps neither its inventory nor its exemptions.
+  const third = await dump("shop-2027-01-03.dump", "--exclude-table-data=jobs", "-T", "notes");
+  await expectExit(1, third, "--exempt-table", queue);
+  assert.match((await expectExit(1, third)).json, /fallen from 2 000 to 0 rows, the table \S*notes has vanished/);
+
+  const accepted = await expectExit(0, third, "--accept-inventory", "--exempt-table", queue);
+  assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
+  const next = await expectExit(0, await dump("shop-2027-01-04.dump", "-T", "jobs", "-T", "notes"));
+  assert.deepEqual(next.status.limitations, [`Exempt from the comparison (backup): ${queue}.`]);
+});
+
+test("flags alone give a check, a record and an audit report that identify the backup", async () => {
+  const path = join(rig.root, "records");
+  await mkdir(path);
+  const check = "set search_path = public; select count(*)::int from jobs";
+  const flags = ["--name", "shop", "--records", "records", "--check", check];
+  const { status } = await expectExit(0, await dump("first.dump"), ...flags);
+  assert.deepEqual(status.checks.map(({ name, passed }) => [name, passed]), [[check, true], ["every table of shop is readable", true]]);
+  assert.deepEqual(status.hiddenPaths, []);
+
+  const [record] = (await readProofs({ kind: "folder", path }, AbortSignal.timeout(60_000))).records;
+  const bytes = await readFile(join(rig.root, "first.dump"));
+  const checksum = `sha256:${(await runCommandOk(["sha256sum", join(rig.root, "first.dump")])).stdout.slice(0, 64)}`;
+  const [backup] = record?.backups ?? [];
+  assert.deepEqual(record?.runBy, { host: hostname(), user: userInfo().username });
+  assert.deepEqual(
+    [backup?.name, backup?.bytes, backup?.checksum, backup?.inventory?.rows],
+    ["first.dump", bytes.length, checksum, 2_001],
+  );
+  await outlast("report", "--records", path, "--from=2025-01-01", "--to=2099-12-31", "--out=audit");
+  const audit = await readFile(join(rig.root, "audit", "report.html"), "utf8");
+  for (const text of ["first.dump", checksum, `on ${hostname()}`, "2 001 rows in 3 tables", "jobs (2 000)"])
+    assert.ok(audit.includes(text), text);
+
+  const limited = await expectExit(1, await dump("second.dump", "-T", "notes"), ...flags, "--verify", "schema");
+  assert.match(limited.status.limitations.join(), /the tables were not read/);
+  assert.match(limited.status.problems[0]?.cause ?? "", /notes has vanished$/);
+
+  const [baseline = ""] = globSync(join(path, "shop", "*.inventory"));
+  await writeFile(baseline, "{");
+  const unknown = await expectExit(5, "first.dump", ...flags);
+  assert.equal(unknown.status.problems[0]?.code, "INVENTORY_NOT_COMPARED");
+});
+
+test("a host that cannot test a backup is neither a pass nor a failure, in every format and in the status", async () => {
+  const records = join(rig.root, "untested");
+  await mkdir(records);
+  await writeFile(join(rig.root, "wrong"), "wrong\n", { mode: 0o600 });
+  const name = "<a> | ]]> \u001b@team";
+  const { code, all, json, page } = await rig.rehearse({
+    databases: [{ name: "shop", from: rig.repository, passwordFile: "wrong" }],
+    checks: [{ name, sql: "shop: select 1" }],
+    proof: { records },
+  });
+  const result = JSON.parse(json) as RehearsalResult;
+  assert.deepEqual([code, result.status.outcome], [3, "untested"], all);
+  assert.match(page, /Not tested/);
+  const status = await outlast("status", "-f", "rehearsal.yaml");
+  assert.equal(status.code, 5);
+  assert.match(status.stdout, /REPOSITORY_PASSWORD_WRONG: \S+ cannot test the backup/);
+
+  assert.match(rehearsalMarkdown(result), /^## Rehearsal shop: not tested\n[^]*\| \\<a\\> \\\| \\\]\\\]\\> \\@team \| not run \|/);
+  await writeFile(join(rig.root, "junit.xml"), rehearsalJunit(result));
+  const script = `import xml.etree.ElementTree as tree
+for case in tree.parse("junit.xml").iter("testcase"): print(case.get("name"), case[0].tag)`;
+  const parsed = await runCommandOk(["python3", "-c", script], { cwd: rig.root });
+  assert.equal(parsed.stdout, "the recovery succeeds error\n<a> | ]]> @team skipped\n");
+});
