@@ -37,7 +37,8 @@ export interface RehearsalDriver {
 export type CopyInstallation = Omit<EngineInstallation, "engine">;
 
 export interface DumpHeader {
-  readonly format: "script" | "archive" | "tar";
+  /** "physical" is a copy of the server's files, such as the output of pg_basebackup. */
+  readonly format: "script" | "archive" | "tar" | "physical";
   /** The oldest server version that can load it; null if the dump does not say. */
   readonly version: string | null;
   readonly database: string | null;
@@ -73,6 +74,8 @@ export interface LoadedDump {
   readonly additions: readonly string[];
   /** Doubts about a dump that did load. */
   readonly problems?: readonly Problem[];
+  /** The tables whose rows the dump leaves out, as DATABASE.TABLE. They fail a rehearsal unless the user has exempted them. */
+  readonly omittedTables?: readonly string[];
 }
 
 export interface TableCount {

@@ -35,6 +35,8 @@ export interface SourceResult {
   readonly identity: BackupIdentity | null;
   /** What the backup lacked and Outlast added, in sentences. A real recovery needs it too. */
   readonly additions: readonly string[];
+  /** The tables whose rows the dump leaves out. */
+  readonly omittedTables: readonly string[];
   /** Null for a directory, and unless the tables have been listed. */
   readonly inventory: Inventory | null;
   /** The ID of the last passing rehearsal, if the inventory was compared with that one's. */

@@ -92,6 +92,7 @@ export function newJournal(
       isRestored: false,
       identity: null,
       additions: [],
+      omittedTables: [],
       inventory: null,
       comparedWith: null,
     })),
@@ -169,8 +170,10 @@ async function restoreSource(
     const target = { database: spec.dump.database ?? header.database ?? name, user: spec.dump.user ?? null };
     const copy = { programs: server?.installation.programs ?? {}, dataDirectory: directory };
     await step(name, "restore", context, async () => {
-      const additions = await environment.request("loadDump", { name, engine, file, header, ...target, ...copy });
-      updateSource(journal, name, { isRestored: true, additions });
+      const task = { name, engine, file, header, password: spec.dump.password, ...target, ...copy };
+      const { additions, omittedTables = [], problems = [] } = await environment.request("loadDump", task);
+      updateSource(journal, name, { isRestored: true, additions, omittedTables });
+      journal.addProblems(problems, name);
     });
     return;
   }
@@ -225,16 +228,18 @@ async function readDataTime({ spec: { name, dump } }: ResolvedSource, context: S
   );
 }
 
-/** Loading a dump writes new pages and indexes, so only those of other backups can be corrupt. */
-const verifiesStorage = ({ backup }: ResolvedSource, { spec }: StepContext): boolean =>
-  spec.verify === "full" && backup.kind !== "dump";
+const isLogicalDump = ({ backup }: ResolvedSource): boolean =>
+  backup.kind === "dump" && backup.header.format !== "physical";
+
+/** Loading a logical dump writes new pages and indexes, so only those of other backups can be corrupt. */
+const verifiesStorage = (source: ResolvedSource, { spec }: StepContext): boolean =>
+  spec.verify === "full" && !isLogicalDump(source);
 
 async function startDatabase(source: ResolvedSource, context: StepContext): Promise<void> {
   const {
     spec: { name },
     engine,
     server,
-    backup,
   } = source;
   const listener = context.addressPlan.databases[name];
   if (server === null || listener === undefined) return;
@@ -249,7 +254,7 @@ async function startDatabase(source: ResolvedSource, context: StepContext): Prom
     ...listener,
     port: server.port,
     path: source.spec.path,
-    isFromDump: backup.kind === "dump",
+    isFromDump: isLogicalDump(source),
   };
   if (verifiesStorage(source, context))
     await step(name, "verification", context, () =>

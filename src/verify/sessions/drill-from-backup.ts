@@ -19,7 +19,7 @@ import {
   withRehearsalContext,
 } from "../rehearsal/rehearse.ts";
 import { hostFileLimitations } from "../rehearsal/host-files/limitations.ts";
-import { ADDITIONS_TITLE, additionsOf, HIDDEN_PATHS_REMEDY, summariseFileCounts } from "../rehearsal/report/wording.ts";
+import { ADDITIONS_TITLE, additionsOf, HIDDEN_PATHS_REMEDY, summariseFileCounts, summariseList } from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
 import { newJournal } from "../rehearsal/steps.ts";
@@ -144,6 +144,9 @@ async function run(
       limitations: () => [
         ...steps.journal.limitations,
         ...additionsOf(steps.journal.sources).map((each) => `${ADDITIONS_TITLE}: ${steps.mask(each)}`),
+        ...steps.journal.sources
+          .filter(({ omittedTables }) => omittedTables.length > 0)
+          .map(({ omittedTables }) => `The dump leaves out the rows of ${summariseList(omittedTables)}.`),
         ...hostFileLimitations(spec, hostData, steps.journal.sources),
       ],
     },

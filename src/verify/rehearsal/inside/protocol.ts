@@ -7,6 +7,7 @@ import type {
   DumpLoadTask,
   Inventory,
   LabPrimarySpec,
+  LoadedDump,
 } from "../../../engines/backup/rehearsal-contract.ts";
 import type { CheckAttempt } from "../../drills/application.ts";
 import type { CheckSpec, Probe, ServiceSpec } from "../spec.ts";
@@ -45,8 +46,7 @@ export interface EnvironmentMethods {
     readonly addresses: readonly string[];
     readonly paths: readonly string[];
   }): null;
-  /** Returns `LoadedDump.additions`. */
-  loadDump(input: Named & Omit<DumpLoadTask, "logDirectory">): readonly string[];
+  loadDump(input: Named & Omit<DumpLoadTask, "logDirectory">): LoadedDump;
   verifyPages(input: Named & Omit<CopyLocation, "logDirectory">): null;
   startDatabase(input: Named & Omit<CopyServerSpec, "logDirectory" | "runtimeDirectory" | "tls">): null;
   /** Returns a failed probe's result if a table cannot be read. */

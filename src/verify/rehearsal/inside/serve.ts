@@ -116,7 +116,7 @@ function createHandlers(): Handlers {
       const logDirectory = await logDirectoryOf(name);
       const driver = await driverOf(engine);
       const loaded = await driver.loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS));
-      return loaded?.additions ?? [];
+      return loaded ?? { additions: [] };
     },
     async verifyPages({ name, engine, ...copy }) {
       await (await driverOf(engine)).verifyPages?.({ ...copy, logDirectory: await logDirectoryOf(name) });

@@ -18,7 +18,7 @@ import { openRecordFiles } from "../../../storage/proof/store.ts";
 import { summariseList } from "../report/wording.ts";
 import type { ResolvedSource } from "../sources.ts";
 import { type StepContext, updateSource } from "../steps.ts";
-import { comparedTables, findLosses, qualifiedName, withEarlierCounts } from "./compare.ts";
+import { comparedTables, findLosses, isExempt, qualifiedName, withEarlierCounts } from "./compare.ts";
 import { isOlderBackup, seriesOf } from "./series.ts";
 
 export interface BaselineOptions {
@@ -56,6 +56,9 @@ type Baseline = z.output<typeof baselineSchema>;
 
 const LOSS_REMEDY =
   "check the job that takes the backup; if the change is intended, repeat this command once with --accept-inventory, or with --exempt-table DATABASE.TABLE for a table such as a queue";
+
+const FILTER_REMEDY =
+  "take the dump with all data; if a recovery does not need these rows, repeat this command once with --exempt-table DATABASE.TABLE for each";
 
 const locationOf = ({ records, stateDirectory }: BaselineOptions): RecordsLocation =>
   records ?? { kind: "folder", path: join(stateDirectory, "inventories") };
@@ -103,7 +106,7 @@ export async function compareWithBaseline(
   { spec, journal, signal }: StepContext,
 ): Promise<SaveBaseline | null> {
   const { name } = source.spec;
-  const { inventory = null, identity = null } = journal.sources.find((each) => each.name === name) ?? {};
+  const { inventory = null, identity = null, omittedTables = [] } = journal.sources.find((each) => each.name === name) ?? {};
   if (inventory === null) return null;
   const file = baselineFile(spec.name, source, identity?.name ?? null, options);
   const path = `${formatRepositoryLocation(locationOf(options))}/${file}`;
@@ -129,6 +132,10 @@ export async function compareWithBaseline(
   if (before === null)
     state("Not compared", "no earlier inventory of this backup is known, so a missing table would go unnoticed");
   if (exemptTables.length > 0) state("Exempt from the comparison", summariseList(exemptTables));
+  const excused = new Set(inventory.tables.filter((table) => isExempt(table, exemptTables)).map(qualifiedName));
+  const omitted = omittedTables.filter((table) => !excused.has(table));
+  if (omitted.length > 0)
+    report(failing("DUMP_FILTERED", `the dump leaves out the rows of ${summariseList(omitted)}`, FILTER_REMEDY));
   if (losses.length > 0) {
     const what = `since the rehearsal ${before?.rehearsal}, ${summariseList(losses)}`;
     if (options.acceptsLosses) state("Accepted with --accept-inventory", what);

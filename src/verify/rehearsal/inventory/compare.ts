@@ -38,12 +38,14 @@ export const comparedTables = ({ tables }: Inventory): TableCount[] => [
   ...tables.filter(({ partitionOf }) => partitionOf !== null),
 ];
 
-/** Describes each loss, the largest first. `exempt` has qualified names, and that of a partitioned table covers its partitions. */
+/** `exempt` has qualified names, and that of a partitioned table covers its partitions. */
+export const isExempt = ({ database, table, partitionOf }: TableCount, exempt: readonly string[]): boolean =>
+  [table, partitionOf ?? table].some((each) => exempt.includes(qualifiedName({ database, table: each })));
+
+/** Describes each loss, the largest first. */
 export function findLosses(before: Inventory, now: Inventory, exempt: readonly string[]): string[] {
   const vanished = before.databases.filter((database) => !now.databases.includes(database));
   const current = new Map(comparedTables(now).map((table) => [keyOf(table), table]));
-  const isExempt = ({ database, table, partitionOf }: TableCount) =>
-    [table, partitionOf ?? table].some((each) => exempt.includes(qualifiedName({ database, table: each })));
   function lossesOf(old: TableCount): string[] {
     const rows = current.get(keyOf(old))?.rows;
     if (rows === undefined)
@@ -55,7 +57,7 @@ export function findLosses(before: Inventory, now: Inventory, exempt: readonly s
   return [
     ...vanished.map((database) => `the database ${database} has vanished`),
     ...largestFirst(comparedTables(before))
-      .filter((table) => !vanished.includes(table.database) && !isExempt(table))
+      .filter((table) => !vanished.includes(table.database) && !isExempt(table, exempt))
       .flatMap(lossesOf),
   ];
 }
