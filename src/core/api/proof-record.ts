@@ -79,7 +79,9 @@ const rehearsedBackup = backupIdentity.extend({
       tableCount: z.number(),
       rows: z.number().nullable(),
       /** The largest first. The smallest are left out if there are thousands. */
-      tables: z.array(z.object({ database: z.string(), table: z.string(), rows: z.number().nullable() })).readonly(),
+      tables: z
+        .array(z.object({ database: z.string(), table: z.string(), rows: z.number().nullable() }))
+        .readonly(),
     })
     .nullable(),
 });

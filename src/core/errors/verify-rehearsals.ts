@@ -30,7 +30,8 @@ export const VERIFY_REHEARSALS_ERRORS = {
   DUMP_FILTERED: {
     exitCodes: [1, 5],
     meaning: "The dump shows that it was taken without some of the data, such as the rows of certain tables.",
-    remedy: "Take the dump with all data. If a recovery does not need a table's rows, exempt it with `--exempt-table`.",
+    remedy:
+      "Take the dump with all data. If a recovery does not need a table's rows, exempt it with `--exempt-table`.",
   },
   DUMP_UNREADABLE: {
     exitCodes: [1],

@@ -119,7 +119,10 @@ export interface CopyServer extends Pick<TemporaryServer, "exited"> {
   /** Lists the user's tables. With `readsRows`, it counts the rows in each table itself, never in an index. Throws if one cannot be read. */
   inventory?(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
   /** Finds objects that depend on something that the backup lacks and, with `verifiesIndexes`, corrupt indexes. No problem quotes a row. */
-  findDefects?(scope: { readonly verifiesIndexes: boolean }, signal: AbortSignal): Promise<readonly Problem[]>;
+  findDefects?(
+    scope: { readonly verifiesIndexes: boolean },
+    signal: AbortSignal,
+  ): Promise<readonly Problem[]>;
   /** Prepares the data for a lab's first site, and stops the server. Absent if no lab runs the engine. */
   handOverToLab?(lab: LabPrimarySpec, signal: AbortSignal): Promise<LabPrimary>;
 }

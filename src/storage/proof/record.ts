@@ -17,7 +17,12 @@ type Result = ProofRecord["result"];
 
 export interface ProofFacts
   extends Pick<ProofRecord, "type" | "scope" | "start" | "end">,
-    Partial<Pick<ProofRecord, "objectives" | "checks" | "limitations" | "runBy" | "backups" | "evidence" | "conditions">> {
+    Partial<
+      Pick<
+        ProofRecord,
+        "objectives" | "checks" | "limitations" | "runBy" | "backups" | "evidence" | "conditions"
+      >
+    > {
   readonly versions: Omit<ProofRecord["versions"], "outlast">;
   readonly result: Pick<Result, "outcome"> & Partial<Result>;
 }

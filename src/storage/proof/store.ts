@@ -112,7 +112,10 @@ async function bucketFiles(location: BucketLocation, signal: AbortSignal): Promi
   };
 }
 
-export const openRecordFiles = async (location: RecordsLocation, signal: AbortSignal): Promise<RecordFiles> =>
+export const openRecordFiles = async (
+  location: RecordsLocation,
+  signal: AbortSignal,
+): Promise<RecordFiles> =>
   location.kind === "folder" ? oneAtATime(location.path, signal) : await bucketFiles(location, signal);
 
 function reasonOf(cause: unknown, signal: AbortSignal): string {

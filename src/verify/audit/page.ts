@@ -1,5 +1,10 @@
 // Renders an audit report as a self-contained HTML page without scripts. Nothing is folded away, so that it prints whole. Pure.
-import { describeTest, isUntested, type ProofOutcome, type ProofRecord } from "../../core/api/proof-record.ts";
+import {
+  describeTest,
+  isUntested,
+  type ProofOutcome,
+  type ProofRecord,
+} from "../../core/api/proof-record.ts";
 import { type Html, html, pageHead, reportPolicy } from "../../core/text/html.ts";
 import { htmlFact, htmlSection, htmlTable, type Tone } from "../../core/text/html-blocks.ts";
 import { BASE_STYLE } from "../../core/text/html-style.ts";
@@ -117,7 +122,9 @@ const outcomeLabel = (record: ProofRecord): Html =>
 
 const backups = (record: ProofRecord): Html[] =>
   (record.backups ?? []).map(({ source, location, inventory, additions, ...identity }) => {
-    const tables = inventory && `${describeTotals(inventory.tableCount, inventory.rows)}: ${describeLargestTables(inventory.tables, inventory.tableCount)}`;
+    const tables =
+      inventory &&
+      `${describeTotals(inventory.tableCount, inventory.rows)}: ${describeLargestTables(inventory.tables, inventory.tableCount)}`;
     const added = additions.length === 0 ? null : `${ADDITIONS_TITLE}: ${additions.join("; ")}`;
     return html`${label([`Backup of ${source}: ${describeIdentity(identity)}`, ""])}${[`From ${location}`, tables, added].map(minor)}`;
   });

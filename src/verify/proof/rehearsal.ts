@@ -40,7 +40,12 @@ const backupsOf = (sources: readonly SourceResult[]): NonNullable<ProofRecord["b
 function resultOf({ outcome, rtoMs, rpoMs, problems }: RehearsalResult["status"]): ProofFacts["result"] {
   const isUntested = outcome === "untested";
   const codes = new Set([...(isUntested ? ["HOST_CANNOT_TEST"] : []), ...problems.map(({ code }) => code)]);
-  return { outcome: isUntested ? "not-started" : outcome, rtoMs, rpoMs, reasons: [...codes].map(reasonOfCode) };
+  return {
+    outcome: isUntested ? "not-started" : outcome,
+    rtoMs,
+    rpoMs,
+    reasons: [...codes].map(reasonOfCode),
+  };
 }
 
 /** The output of checks and the messages of errors stay in the report, because they may quote rows. */

@@ -25,12 +25,17 @@ const HOST_CODES: readonly ErrorCode[] = ["ENVIRONMENT_FAILED", "HOST_CANNOT_TES
 /** These tools have one code for damage, and for a repository that they cannot reach. */
 const TOOL_CODES: readonly ErrorCode[] = ["BARMAN_FAILED", "PGBACKREST_FAILED"];
 /** How the operating system and the servers report that the host has run out of something. */
-const EXHAUSTED = /No space left on device|Disk quota exceeded|Cannot allocate memory|out of memory|Too many open files/i;
+const EXHAUSTED =
+  /No space left on device|Disk quota exceeded|Cannot allocate memory|out of memory|Too many open files/i;
 const DAMAGED = / is unusable: | is no longer in the repository/;
-const UNREACHABLE = /(?:unable to|could not) (?:connect|get address)|timed? ?out|Permission denied|AccessDenied/i;
+const UNREACHABLE =
+  /(?:unable to|could not) (?:connect|get address)|timed? ?out|Permission denied|AccessDenied/i;
 
 /** `stage` is "find" until the catalogues have been read, which shows that the repositories' tools work here. */
-export function isCausedByHost({ code, what }: Pick<Failure, "code" | "what">, stage: "find" | "recover"): boolean {
+export function isCausedByHost(
+  { code, what }: Pick<Failure, "code" | "what">,
+  stage: "find" | "recover",
+): boolean {
   if (HOST_CODES.includes(code)) return true;
   if (TOOL_CODES.includes(code))
     return !DAMAGED.test(what) && (stage === "find" || UNREACHABLE.test(what) || EXHAUSTED.test(what));

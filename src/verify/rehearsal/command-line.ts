@@ -1,6 +1,10 @@
 // Adds the name, the checks and the records of the command line to the rehearsal of one backup, which has no file.
 import { resolve } from "node:path";
-import { formatRepositoryLocation, parseRepositoryLocation, parseValidationQuery } from "../../core/backup.ts";
+import {
+  formatRepositoryLocation,
+  parseRepositoryLocation,
+  parseValidationQuery,
+} from "../../core/backup.ts";
 import { usageError } from "../../core/outcome.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { name as nameSchema } from "../../plan/schema/scalars.ts";
@@ -62,8 +66,15 @@ export function commandLineProofSubject(
   if (records === undefined) return null;
   // Under a shared name, the pass of one backup would count as the retest of another.
   if (options.name === undefined)
-    throw usageError("records are kept under the name of a rehearsal", "--records", "add --name, as in --name shop");
-  const parsed = parseRepositoryLocation(records, credentialsFile === undefined ? null : resolve(credentialsFile));
+    throw usageError(
+      "records are kept under the name of a rehearsal",
+      "--records",
+      "add --name, as in --name shop",
+    );
+  const parsed = parseRepositoryLocation(
+    records,
+    credentialsFile === undefined ? null : resolve(credentialsFile),
+  );
   if (parsed?.kind !== "folder" && parsed?.kind !== "s3")
     throw usageError(
       "records are kept in a directory or on S3",
@@ -75,7 +86,7 @@ export function commandLineProofSubject(
     name,
     location: parsed.kind === "folder" ? { ...parsed, path: resolve(parsed.path) } : parsed,
     type: "rehearsal",
-    configuration: digestOf([from.map(maskPasswords), checks.map((check) => check.name), verify, objectives]),
+    configuration: digestOf([from.map((each) => maskPasswords(each)), checks.map((check) => check.name), verify, objectives]),
     scheduled: [],
   };
 }

@@ -234,7 +234,9 @@ async function run(
     await startApplication(steps);
   }
 
-  await recover().then(() => signal.throwIfAborted()).catch(recordFailure);
+  await recover()
+    .then(() => signal.throwIfAborted())
+    .catch(recordFailure);
   const hasEnded = () => signal.aborted || journal.problems.some(({ code }) => code === "ENVIRONMENT_FAILED");
   if (steps !== null && !hasEnded()) await recordAftermath(steps).catch(recordFailure);
 
@@ -281,4 +283,6 @@ export const rehearse = (
   baselineOptions: BaselineOptions,
   outer: RehearsalContext,
 ): Promise<FinishedRehearsal> =>
-  withRehearsalContext("rehearsal", spec, outer, (context, stop) => run(spec, baselineOptions, context, stop));
+  withRehearsalContext("rehearsal", spec, outer, (context, stop) =>
+    run(spec, baselineOptions, context, stop),
+  );

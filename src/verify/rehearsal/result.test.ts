@@ -32,7 +32,14 @@ function problemCodes(...readyAfterMs: (number | null)[]): string[] {
         timeoutMs: 1,
       })),
     },
-    { id: "1", name: "shop", start: "2026-01-05T12:00:00Z", outlastVersion: "0.1.0", host: "db1", user: "ann" },
+    {
+      id: "1",
+      name: "shop",
+      start: "2026-01-05T12:00:00Z",
+      outlastVersion: "0.1.0",
+      host: "db1",
+      user: "ann",
+    },
     {
       phasesMs: { prepare: 0, fetch: 0, restore: 0, replay: 0, start: 0, checks: 0 },
       sources: [],

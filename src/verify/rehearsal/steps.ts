@@ -62,7 +62,12 @@ const OUTPUT_MAX = 1_000;
 /** How far a database's clock may be ahead of this host's. */
 const CLOCK_SKEW_MS = 60_000;
 
-const ACTIVITIES = { fetch: "restoring", restore: "loading", start: "starting", verification: "verifying" } as const;
+const ACTIVITIES = {
+  fetch: "restoring",
+  restore: "loading",
+  start: "starting",
+  verification: "verifying",
+} as const;
 
 const notRun = ({ name, probe }: CheckSpec): CheckResult => ({
   name,
@@ -113,7 +118,11 @@ export function newJournal(
     addProblems(problems, location, isOfHost = isHostProblem) {
       for (const problem of problems) {
         journal.isUntested ||= isOfHost(problem);
-        journal.problems.push({ ...problem, location, ...(isOfHost(problem) ? { severity: "unknown" } : {}) });
+        journal.problems.push({
+          ...problem,
+          location,
+          ...(isOfHost(problem) ? { severity: "unknown" } : {}),
+        });
       }
     },
   };
@@ -134,7 +143,8 @@ async function step(
   work: () => Promise<unknown>,
 ): Promise<number> {
   try {
-    const directory = phase === "fetch" || phase === "restore" ? dataDirectoryOf(context.workspace, name) : null;
+    const directory =
+      phase === "fetch" || phase === "restore" ? dataDirectoryOf(context.workspace, name) : null;
     await using _progress = showProgress(`${name}: ${ACTIVITIES[phase]}`, directory, context);
     await work();
   } catch (cause) {
@@ -214,8 +224,7 @@ async function readDataTime({ spec: { name, dump } }: ResolvedSource, context: S
   const { fetch, restore, replay, start } = context.journal.phasesMs;
   const loadedMs = askedMs - fetch - restore - replay - start - context.journal.verificationMs;
   const isClockTime =
-    Math.min(Math.floor(askedMs / 1_000) * 1_000, loadedMs) <= dataMs &&
-    dataMs <= nowMs + 1_000;
+    Math.min(Math.floor(askedMs / 1_000) * 1_000, loadedMs) <= dataMs && dataMs <= nowMs + 1_000;
   if (reason === null && !isClockTime && dataMs <= nowMs + CLOCK_SKEW_MS)
     return updateSource(context.journal, name, { dataTime: new Date(dataMs).toISOString() });
   context.showOutput(`the result of the time query of ${name}`, output);
@@ -303,7 +312,10 @@ async function runCheck(check: CheckSpec, context: StepContext): Promise<CheckRe
 
 async function inspectDatabase(source: ResolvedSource, context: StepContext): Promise<ProbeResult> {
   const { name } = source.spec;
-  const scope = { readsRows: context.spec.verify === "full", verifiesIndexes: verifiesStorage(source, context) };
+  const scope = {
+    readsRows: context.spec.verify === "full",
+    verifiesIndexes: verifiesStorage(source, context),
+  };
   const inspection = await context.environment.request("inspect", { name, ...scope });
   if ("reason" in inspection) return inspection;
   const { inventory, defects } = inspection;
@@ -314,7 +326,10 @@ async function inspectDatabase(source: ResolvedSource, context: StepContext): Pr
       `Limited verification (${name}): the tables were not read, and no pages or indexes were verified. Missing rows and damage would go unnoticed.`,
     );
   const rows = totalRows(inventory.tables);
-  return { reason: rows === 0 ? "the backup has no rows" : null, output: describeTotals(inventory.tables.length, rows) };
+  return {
+    reason: rows === 0 ? "the backup has no rows" : null,
+    output: describeTotals(inventory.tables.length, rows),
+  };
 }
 
 /** A backup that starts can still be empty or unreadable, whatever the user's own checks find. */

@@ -19,7 +19,13 @@ import {
   withRehearsalContext,
 } from "../rehearsal/rehearse.ts";
 import { hostFileLimitations } from "../rehearsal/host-files/limitations.ts";
-import { ADDITIONS_TITLE, additionsOf, HIDDEN_PATHS_REMEDY, summariseFileCounts, summariseList } from "../rehearsal/report/wording.ts";
+import {
+  ADDITIONS_TITLE,
+  additionsOf,
+  HIDDEN_PATHS_REMEDY,
+  summariseFileCounts,
+  summariseList,
+} from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
 import { newJournal } from "../rehearsal/steps.ts";

@@ -51,7 +51,11 @@ export async function createRehearsalRig({ keepsBaselines = false } = {}) {
   async function run(args: readonly string[], env: Record<string, string> = {}) {
     const state = env["OUTLAST_STATE"] ?? process.env["OUTLAST_STATE"] ?? join(root, "state");
     if (!keepsBaselines) await removeTree(join(state, "inventories"));
-    const { code, stdout, stderr } = await runCommand(command(args), { cwd: root, env: { ...env, OUTLAST_STATE: state }, timeoutMs: 300_000 });
+    const { code, stdout, stderr } = await runCommand(command(args), {
+      cwd: root,
+      env: { ...env, OUTLAST_STATE: state },
+      timeoutMs: 300_000,
+    });
     assert.deepEqual(leftovers(), { copies: [], processes: [] }, stderr);
     const result = stdout === "" ? null : (JSON.parse(stdout) as RehearsalResult);
     const page =

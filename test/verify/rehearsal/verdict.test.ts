@@ -24,7 +24,10 @@ let live: PostgresqlServer;
 before(async () => {
   rig = await createRehearsalRig({ keepsBaselines: true });
   live = await startPostgresqlServer(`127.${NET}.0.1`);
-  await live.sql("CREATE TABLE jobs AS SELECT generate_series(1, 2000) AS id; CREATE TABLE notes (id int)", "shop");
+  await live.sql(
+    "CREATE TABLE jobs AS SELECT generate_series(1, 2000) AS id; CREATE TABLE notes (id int)",
+    "shop",
+  );
 });
 after(async () => {
   await live[Symbol.asyncDispose]();
@@ -39,7 +42,8 @@ async function dump(file: string, ...options: string[]): Promise<string> {
   return file;
 }
 
-const outlast = (...args: string[]) => runCommand(outlastCommand(...args), { cwd: rig.root, timeoutMs: 120_000 });
+const outlast = (...args: string[]) =>
+  runCommand(outlastCommand(...args), { cwd: rig.root, timeoutMs: 120_000 });
 
 async function expectExit(exitCode: number, ...args: string[]) {
   const run = await rig.run(args);
@@ -58,7 +62,10 @@ test("without a file, a backup is compared with the last passing one of its seri
   // A failed run keeps neither its inventory nor its exemptions.
   const third = await dump("shop-2027-01-03.dump", "--exclude-table-data=jobs", "-T", "notes");
   await expectExit(1, third, "--exempt-table", queue);
-  assert.match((await expectExit(1, third)).json, /fallen from 2 000 to 0 rows, the table \S*notes has vanished/);
+  assert.match(
+    (await expectExit(1, third)).json,
+    /fallen from 2 000 to 0 rows, the table \S*notes has vanished/,
+  );
 
   const accepted = await expectExit(0, third, "--accept-inventory", "--exempt-table", queue);
   assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
@@ -72,7 +79,13 @@ test("flags alone give a check, a record and an audit report that identify the b
   const check = "set search_path = public; select count(*)::int from jobs";
   const flags = ["--name", "shop", "--records", "records", "--check", check];
   const { status } = await expectExit(0, await dump("first.dump"), ...flags);
-  assert.deepEqual(status.checks.map(({ name, passed }) => [name, passed]), [[check, true], ["every table of shop is readable", true]]);
+  assert.deepEqual(
+    status.checks.map(({ name, passed }) => [name, passed]),
+    [
+      [check, true],
+      ["every table of shop is readable", true],
+    ],
+  );
   assert.deepEqual(status.hiddenPaths, []);
 
   const [record] = (await readProofs({ kind: "folder", path }, AbortSignal.timeout(60_000))).records;
@@ -89,7 +102,13 @@ test("flags alone give a check, a record and an audit report that identify the b
   for (const text of ["first.dump", checksum, `on ${hostname()}`, "2 001 rows in 3 tables", "jobs (2 000)"])
     assert.ok(audit.includes(text), text);
 
-  const limited = await expectExit(1, await dump("second.dump", "-T", "notes"), ...flags, "--verify", "schema");
+  const limited = await expectExit(
+    1,
+    await dump("second.dump", "-T", "notes"),
+    ...flags,
+    "--verify",
+    "schema",
+  );
   assert.match(limited.status.limitations.join(), /the tables were not read/);
   assert.match(limited.status.problems[0]?.cause ?? "", /notes has vanished$/);
 
@@ -116,7 +135,10 @@ test("a host that cannot test a backup is neither a pass nor a failure, in every
   assert.equal(status.code, 5);
   assert.match(status.stdout, /REPOSITORY_PASSWORD_WRONG: \S+ cannot test the backup/);
 
-  assert.match(rehearsalMarkdown(result), /^## Rehearsal shop: not tested\n[^]*\| \\<a\\> \\\| \\\]\\\]\\> \\@team \| not run \|/);
+  assert.match(
+    rehearsalMarkdown(result),
+    /^## Rehearsal shop: not tested\n[^]*\| \\<a\\> \\\| \\\]\\\]\\> \\@team \| not run \|/,
+  );
   await writeFile(join(rig.root, "junit.xml"), rehearsalJunit(result));
   const script = `import xml.etree.ElementTree as tree
 for case in tree.parse("junit.xml").iter("testcase"): print(case.get("name"), case[0].tag)`;

@@ -12,7 +12,11 @@ import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/
 import { printJson, printLine, printProgress } from "../../../platform/runtime/print.ts";
 import { persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { prepareEvidenceRoot } from "../../../verify/evidence/prepare-root.ts";
-import { type CommandLineRehearsal, commandLineProofSubject, withCommandLine } from "../../../verify/rehearsal/command-line.ts";
+import {
+  type CommandLineRehearsal,
+  commandLineProofSubject,
+  withCommandLine,
+} from "../../../verify/rehearsal/command-line.ts";
 import { loadRehearsal } from "../../../verify/rehearsal/load.ts";
 import { rehearse } from "../../../verify/rehearsal/rehearse.ts";
 import { rehearsalJunit } from "../../../verify/rehearsal/report/junit.ts";
@@ -148,7 +152,10 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const schedules = needsAgeLimit ? await schedulesOf(subject, signal, pending?.schedules) : [];
   const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
   const judged = withDoubts(rehearsal.result, stale);
-  const result = withDoubts(judged, judged.status.outcome === "passed" ? await rehearsal.saveBaselines() : []);
+  const result = withDoubts(
+    judged,
+    judged.status.outcome === "passed" ? await rehearsal.saveBaselines() : [],
+  );
   try {
     if (subject !== null) await store(subject, rehearsalProof(subject, result, clock.wall()));
   } finally {
@@ -175,11 +182,21 @@ export function build(): Command {
     .option("--name <name>", "name of the rehearsal; backups with the same name are compared with each other")
     .option("--check <query>", "query that must return true, as '[DATABASE:] QUERY' (repeatable)", collect)
     .addOption(
-      new Option("--verify <depth>", "'schema' reads no rows, pages or indexes, for a very large database (default: full)").choices(["full", "schema"]),
+      new Option(
+        "--verify <depth>",
+        "'schema' reads no rows, pages or indexes, for a very large database (default: full)",
+      ).choices(["full", "schema"]),
     )
     .option("--records <location>", "directory or S3 prefix in which to store the proof record; needs --name")
-    .option("--accept-inventory", "accept the tables and rows that have vanished since the last passing rehearsal")
-    .option("--exempt-table <database.table>", "never compare this table again, such as a queue (repeatable)", collect)
+    .option(
+      "--accept-inventory",
+      "accept the tables and rows that have vanished since the last passing rehearsal",
+    )
+    .option(
+      "--exempt-table <database.table>",
+      "never compare this table again, such as a queue (repeatable)",
+      collect,
+    )
     .option("--directory <directory>", "where the copy of the data is made", "/var/tmp")
     .option("--reports <directory>", "where the reports are stored", "rehearsals")
     .addOption(

@@ -65,7 +65,10 @@ export async function provideSandboxTools(
 
 /** Throws NAMESPACES_FORBIDDEN. The restriction applies to root too, and no sysctl lifts it. Call it before long downloads. */
 export async function requireSupervisorSandbox(tools: SandboxTools, signal: AbortSignal): Promise<void> {
-  const { code, stderr } = await runCommand(supervisorProbeCommand(tools), { signal, timeoutMs: PROBE_WITHIN_MS });
+  const { code, stderr } = await runCommand(supervisorProbeCommand(tools), {
+    signal,
+    timeoutMs: PROBE_WITHIN_MS,
+  });
   throwIfInterrupted(signal);
   if (code === 0) return;
   throw definiteError(

@@ -122,12 +122,15 @@ async function search(
 ): Promise<HostData> {
   const paths = await realPaths(spec.paths);
   const seesUsr = mayReadHostFiles(spec) || paths.some((path) => isInPaths(["/usr"], path));
-  const packaged: PackagedFiles = seesUsr && !excluded.includes("/usr") ? await readPackagedFiles(signal) : new Map();
+  const packaged: PackagedFiles =
+    seesUsr && !excluded.includes("/usr") ? await readPackagedFiles(signal) : new Map();
   const { undeclared, live, accepted } = classifyPaths(
     await listEntries(paths, excluded, packaged, signal),
     await realPaths(spec.replaceablePaths),
   );
-  const hiddenFiles = mayReadHostFiles(spec) ? await findUnpackagedFiles(packaged, new Set([...excluded, ...paths]), signal) : [];
+  const hiddenFiles = mayReadHostFiles(spec)
+    ? await findUnpackagedFiles(packaged, new Set([...excluded, ...paths]), signal)
+    : [];
   return {
     problems: [
       ...problemsAbout(

@@ -29,7 +29,8 @@ export async function inspectCopy(
     const inventory = await (server.inventory?.(scope, signal) ?? countTables(server, signal));
     return { inventory, defects: (await server.findDefects?.(scope, signal)) ?? [] };
   } catch (cause) {
-    if (signal.aborted || (cause instanceof OutlastError && isCausedByHost(cause.failure, "recover"))) throw cause;
+    if (signal.aborted || (cause instanceof OutlastError && isCausedByHost(cause.failure, "recover")))
+      throw cause;
     return failureOf(cause);
   }
 }

@@ -19,7 +19,7 @@ import { summariseList } from "../report/wording.ts";
 import type { ResolvedSource } from "../sources.ts";
 import { type StepContext, updateSource } from "../steps.ts";
 import { comparedTables, findLosses, isExempt, qualifiedName, withEarlierCounts } from "./compare.ts";
-import { isOlderBackup, seriesOf } from "./series.ts";
+import { isOlderBackup, withoutTimes } from "./series.ts";
 
 export interface BaselineOptions {
   /** Null: the baselines are in `stateDirectory`. */
@@ -63,21 +63,20 @@ const FILTER_REMEDY =
 const locationOf = ({ records, stateDirectory }: BaselineOptions): RecordsLocation =>
   records ?? { kind: "folder", path: join(stateDirectory, "inventories") };
 
-function baselineFile(name: string, { spec, engine, backup }: ResolvedSource, fileName: string | null, { namedBy }: BaselineOptions): string {
+/** Returns null for standard input without a name, which could be any backup. */
+function baselineFile(name: string, { spec, engine, backup }: ResolvedSource, { namedBy }: BaselineOptions): string | null {
   const location = formatRepositoryLocation(spec.repository.storage);
-  const series = {
-    option: [],
-    file: [spec.name, ...seriesOf({ location, fileName: null, database: spec.workload })],
-    backup: seriesOf(
-      backup.kind === "repository"
-        ? { location, fileName: null, database: backup.choice.backup.workload }
-        : { location, fileName, database: backup.header.database },
-    ),
-  }[namedBy];
+  if (location === "-" && namedBy === "backup") return null;
+  const workload = backup.kind === "repository" ? backup.choice.backup.workload : spec.workload;
+  const series = namedBy === "option" ? [] : [namedBy, spec.name, withoutTimes(location), workload];
   return `${name}/${digestOf([engine, ...series]).slice(-32)}.inventory`;
 }
 
-async function readBaseline(file: string, options: BaselineOptions, outer: AbortSignal): Promise<Baseline | null> {
+async function readBaseline(
+  file: string,
+  options: BaselineOptions,
+  outer: AbortSignal,
+): Promise<Baseline | null> {
   const location = locationOf(options);
   const isLocal = options.records === null && location.kind === "folder";
   if (isLocal && (await fileSize(location.path).catch(ifMissingOrForbidden(null))) === null) return null;
@@ -106,14 +105,18 @@ export async function compareWithBaseline(
   { spec, journal, signal }: StepContext,
 ): Promise<SaveBaseline | null> {
   const { name } = source.spec;
-  const { inventory = null, identity = null, omittedTables = [] } = journal.sources.find((each) => each.name === name) ?? {};
+  const {
+    inventory = null,
+    identity = null,
+    omittedTables = [],
+  } = journal.sources.find((each) => each.name === name) ?? {};
   if (inventory === null) return null;
-  const file = baselineFile(spec.name, source, identity?.name ?? null, options);
+  const file = baselineFile(spec.name, source, options);
   const path = `${formatRepositoryLocation(locationOf(options))}/${file}`;
   const report = (problem: Problem) => journal.addProblems([problem], name);
   const state = (title: string, text: string) => journal.limitations.push(`${title} (${name}): ${text}.`);
 
-  const before = await readBaseline(file, options, signal).catch((cause: unknown) => {
+  const before = file === null ? null : await readBaseline(file, options, signal).catch((cause: unknown) => {
     signal.throwIfAborted();
     const what = `the last passing inventory cannot be read from ${path}: ${errorMessage(cause)}`;
     const remedy = `${readRemedy(locationOf(options))}; --accept-inventory replaces a damaged file`;
@@ -130,19 +133,26 @@ export async function compareWithBaseline(
 
   updateSource(journal, name, { comparedWith: before?.rehearsal ?? null });
   if (before === null)
-    state("Not compared", "no earlier inventory of this backup is known, so a missing table would go unnoticed");
+    state(
+      "Not compared",
+      `${file === null ? "standard input needs --name" : "no earlier inventory of this backup is known"}, so a missing table would go unnoticed`,
+    );
   if (exemptTables.length > 0) state("Exempt from the comparison", summariseList(exemptTables));
-  const excused = new Set(inventory.tables.filter((table) => isExempt(table, exemptTables)).map(qualifiedName));
+  const excused = new Set(
+    inventory.tables.filter((table) => isExempt(table, exemptTables)).map(qualifiedName),
+  );
   const omitted = omittedTables.filter((table) => !excused.has(table));
   if (omitted.length > 0)
-    report(failing("DUMP_FILTERED", `the dump leaves out the rows of ${summariseList(omitted)}`, FILTER_REMEDY));
+    report(
+      failing("DUMP_FILTERED", `the dump leaves out the rows of ${summariseList(omitted)}`, FILTER_REMEDY),
+    );
   if (losses.length > 0) {
     const what = `since the rehearsal ${before?.rehearsal}, ${summariseList(losses)}`;
     if (options.acceptsLosses) state("Accepted with --accept-inventory", what);
     else if (isOlder) state("Older than the backup that passed last", what);
     else report(failing("INVENTORY_SHRANK", what, LOSS_REMEDY));
   }
-  if (isOlder && !options.acceptsLosses) return null;
+  if (file === null || (isOlder && !options.acceptsLosses)) return null;
   const next = { rehearsal: id, backup, exemptTables, ...withEarlierCounts(inventory, before ?? inventory) };
   return () =>
     writeBaseline(file, next, options).then(
@@ -150,7 +160,9 @@ export async function compareWithBaseline(
       (cause: unknown) => {
         const what = `the next rehearsal cannot be compared with this one, because ${path} was not written: ${errorMessage(cause)}`;
         const remedy =
-          options.records === null ? "set OUTLAST_STATE to a writable directory" : writeRemedy(options.records);
+          options.records === null
+            ? "set OUTLAST_STATE to a writable directory"
+            : writeRemedy(options.records);
         return [{ ...warning("INVENTORY_NOT_COMPARED", what, remedy), location: name }];
       },
     );

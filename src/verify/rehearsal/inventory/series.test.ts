@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
-import { basename } from "node:path";
 import { test } from "node:test";
-import { isOlderBackup, seriesOf } from "./series.ts";
-
-const ofFile = (location: string) => seriesOf({ location, fileName: basename(location), database: null });
-const inDirectory = (fileName: string, database: string | null = null) =>
-  seriesOf({ location: "/backups", fileName, database });
+import { isOlderBackup, withoutTimes } from "./series.ts";
 
 test("the same backup of another night is of the same series", () => {
   for (const [one, other] of [
@@ -17,7 +12,7 @@ test("the same backup of another night is of the same series", () => {
     ["/b/shop.1798761599.sql", "/b/shop.1798848000.sql"],
     ["/b/daily_shop_2026-12-31_06h25m_Thursday.sql", "/b/daily_shop_2027-01-01_06h26m_Friday.sql"],
   ] as const)
-    assert.deepEqual(ofFile(one), ofFile(other), one);
+    assert.equal(withoutTimes(one), withoutTimes(other), one);
 });
 
 test("other databases, shards, ports and directories are other series", () => {
@@ -29,14 +24,7 @@ test("other databases, shards, ports and directories are other series", () => {
     ["/b/monitoring.dump", "/b/sunitoring.dump"],
     ["/production/shop.dump", "/staging/shop.dump"],
   ] as const)
-    assert.notDeepEqual(ofFile(one), ofFile(other), one);
-});
-
-test("in one directory, dated names or else the databases tell the series apart", () => {
-  assert.deepEqual(inDirectory("shop-20270101-3f2a9c1.sql"), inDirectory("shop-20270102-b07e44d.sql"));
-  assert.notDeepEqual(inDirectory("shop-20270101.sql"), inDirectory("crm-20270101.sql"));
-  assert.deepEqual(inDirectory("night1.dump", "shop"), inDirectory("night2.dump", "shop"));
-  assert.notDeepEqual(inDirectory("shop.dump", "shop"), inDirectory("crm.dump", "crm"));
+    assert.notEqual(withoutTimes(one), withoutTimes(other), one);
 });
 
 test("a backup is older only if its name and its time agree", () => {

@@ -2,7 +2,11 @@
 
 const MONTH_NAME =
   "jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:tember)?|oct(?:ober)?|nov(?:ember)?|dec(?:ember)?";
-const [YEAR, MONTH, DAY] = [String.raw`20\d\d`, `(?:0[1-9]|1[0-2]|${MONTH_NAME})`, String.raw`(?:0[1-9]|[12]\d|3[01])`];
+const [YEAR, MONTH, DAY] = [
+  String.raw`20\d\d`,
+  `(?:0[1-9]|1[0-2]|${MONTH_NAME})`,
+  String.raw`(?:0[1-9]|[12]\d|3[01])`,
+];
 const DATE = [
   [YEAR, MONTH, DAY],
   [DAY, MONTH, YEAR],
@@ -10,35 +14,16 @@ const DATE = [
 ].map((parts) => parts.join("[-_./]?"));
 const TIME = String.raw`[-_.T /]{0,3}(?:[01]\d|2[0-3])[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d(?:\.\d{3,9})?)?`;
 const UNIX_TIME = String.raw`(?:1[6-9]|2[0-2])\d{8}(?:\d{3})?`;
-const WEEKDAY = "(?<![a-z])(?:(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?![a-z])";
+const WEEKDAY =
+  "(?<![a-z])(?:(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?![a-z])";
 /** Other digits stay, because they tell shards, tenants and ports apart. */
 const TIMESTAMP = new RegExp(
   String.raw`(?<!\d)(?:(?:${DATE.join("|")})(?:${TIME})?|${UNIX_TIME})(?!\d)|${WEEKDAY}`,
   "gi",
 );
-/** A UUID, or a commit's hash. */
-const RANDOM_ID = /(?<![a-z\d])(?=\d*[a-f])[\da-f]{7,}(?:-[\da-f]{4,})*(?![a-z\d])/gi;
 
+/** Equal for the locations of two nights' backups. */
 export const withoutTimes = (text: string): string => text.replaceAll(TIMESTAMP, "*");
-
-export interface SeriesFacts {
-  /** As the user gave it: a file, a pattern, a directory or a repository. */
-  readonly location: string;
-  /** The file that was chosen there. Null for a repository. */
-  readonly fileName: string | null;
-  /** The database that the dump names, or the workload of a repository. */
-  readonly database: string | null;
-}
-
-/**
- * Equal for two backups of the same series. A directory or a pattern can hold several series, which differ in what their files are
- * called besides the date. If the names have no date, the database tells them apart.
- */
-export function seriesOf({ location, fileName, database }: SeriesFacts): (string | null)[] {
-  if (fileName !== null && location.endsWith(fileName)) return [withoutTimes(location)];
-  const isDated = fileName !== null && withoutTimes(fileName) !== fileName;
-  return [withoutTimes(location), isDated ? withoutTimes(fileName).replaceAll(RANDOM_ID, "*") : database];
-}
 
 interface DatedBackup {
   readonly name: string;

@@ -58,8 +58,7 @@ function phasesSection({ phasesMs, verificationMs }: Status): Html | null {
     (phase, index) =>
       html`<th scope="row">${PHASE_MEANINGS[phase]}</th><td class="nowrap">${formatLongDuration(phasesMs[phase])}</td><td><div class="bar"><i style="left:${percent(sumMs(index))}%;width:${percent(phasesMs[phase])}%"></i></div></td>`,
   );
-  const note =
-    `The time to notice a disaster, to decide, to provide a machine and to redirect clients comes on top. Verifying the copy took another ${formatLongDuration(verificationMs)}, which a recovery does not need.`;
+  const note = `The time to notice a disaster, to decide, to provide a machine and to redirect clients comes on top. Verifying the copy took another ${formatLongDuration(verificationMs)}, which a recovery does not need.`;
   return rows.length === 0
     ? null
     : htmlSection(
@@ -79,7 +78,8 @@ function checksSection({ checks }: Status): Html | null {
     : htmlSection("Checks", null, htmlTable("Checks", ["Check", "Kind", "Result", "Detail"], rows));
 }
 
-const sentences = (items: readonly string[]): Html => html`<ul>${items.map((each) => html`<li>${each}</li>`)}</ul>`;
+const sentences = (items: readonly string[]): Html =>
+  html`<ul>${items.map((each) => html`<li>${each}</li>`)}</ul>`;
 
 const sentenceSection = (title: string, items: readonly string[]): Html | null =>
   items.length === 0 ? null : htmlSection(title, null, sentences(items));
@@ -89,14 +89,21 @@ function tablesSection({ name, inventory, comparedWith }: SourceResult): Html | 
   const { tables } = inventory;
   const rows = largestFirst(tables)
     .slice(0, TABLES_MAX)
-    .map(({ database, table, rows: count }) => html`<td>${database}</td><td>${table}</td><td class="nowrap">${formatCount(count)}</td>`);
+    .map(
+      ({ database, table, rows: count }) =>
+        html`<td>${database}</td><td>${table}</td><td class="nowrap">${formatCount(count)}</td>`,
+    );
   const note = [
     `${describeTotals(tables.length, totalRows(tables))}.`,
     comparedWith === null ? null : `They were compared with those of the rehearsal ${comparedWith}.`,
     tables.length > TABLES_MAX ? "These are the largest, and result.json has all." : null,
   ];
   const title = `Tables of ${name}`;
-  return htmlSection(title, note.filter(Boolean).join(" "), htmlTable(title, ["Database", "Table", "Rows"], rows));
+  return htmlSection(
+    title,
+    note.filter(Boolean).join(" "),
+    htmlTable(title, ["Database", "Table", "Rows"], rows),
+  );
 }
 
 function servicesSection({ services }: Status): Html | null {

@@ -38,11 +38,14 @@ export function rehearsalText(result: RehearsalResult): string {
   const phases = PHASES.filter((phase) => phasesMs[phase] > 0).map(
     (phase) => `${phase} ${formatLongDuration(phasesMs[phase])}`,
   );
-  const verification = verificationMs === 0 ? "" : `; not counted: verification ${formatLongDuration(verificationMs)}`;
+  const verification =
+    verificationMs === 0 ? "" : `; not counted: verification ${formatLongDuration(verificationMs)}`;
   const figures = figuresOf(result).map(([label, value]) => label.padEnd(LABEL_WIDTH) + value);
   const paragraphs = [
     `Rehearsal ${result.metadata.name}: ${OUTCOME_LABELS[outcome]}. ${headline(result)}`,
-    (phases.length === 0 ? figures : figures.toSpliced(1, 0, `  ${phases.join(", ")}${verification}`)).join("\n"),
+    (phases.length === 0 ? figures : figures.toSpliced(1, 0, `  ${phases.join(", ")}${verification}`)).join(
+      "\n",
+    ),
     table(SOURCE_COLUMNS, sources.map(sourceCells)),
     identitiesOf(sources).join("\n"),
     table(

@@ -36,7 +36,8 @@ export const describeFileCount = ({ path, files }: FileCount): string =>
   `${path} (${formatPlural(files, "file")})`;
 
 export const summariseList = (items: readonly string[], namedMax = NAMED_MAX): string =>
-  items.slice(0, namedMax).join(", ") + (items.length > namedMax ? ` and ${items.length - namedMax} more` : "");
+  items.slice(0, namedMax).join(", ") +
+  (items.length > namedMax ? ` and ${items.length - namedMax} more` : "");
 
 export const summariseFileCounts = (counts: readonly FileCount[], namedMax = NAMED_MAX): string =>
   summariseList(counts.map(describeFileCount), namedMax);
@@ -100,7 +101,9 @@ export const describeIdentity = ({ name, time, bytes, checksum }: BackupIdentity
     .join(", ");
 
 export const identitiesOf = (sources: readonly SourceResult[]): string[] =>
-  sources.flatMap(({ name, identity }) => (identity === null ? [] : `${name}: ${describeIdentity(identity)}`));
+  sources.flatMap(({ name, identity }) =>
+    identity === null ? [] : `${name}: ${describeIdentity(identity)}`,
+  );
 
 export const additionsOf = (sources: readonly SourceResult[]): string[] =>
   sources.flatMap(({ name, additions }) => additions.map((each) => `${name}: ${each}`));
