@@ -86,7 +86,12 @@ export function commandLineProofSubject(
     name,
     location: parsed.kind === "folder" ? { ...parsed, path: resolve(parsed.path) } : parsed,
     type: "rehearsal",
-    configuration: digestOf([from.map((each) => maskPasswords(each)), checks.map((check) => check.name), verify, objectives]),
+    configuration: digestOf([
+      from.map((each) => maskPasswords(each)),
+      checks.map((check) => check.name),
+      verify,
+      objectives,
+    ]),
     scheduled: [],
   };
 }

@@ -14,7 +14,7 @@ async function countTables(server: CopyServer, signal: AbortSignal): Promise<Inv
   for (const [database, each] of names)
     for (const table of each) {
       const rows = Number(await server.query({ database, text: `select count(*) from ${table}` }, signal));
-      tables.push({ database, table, partitionOf: null, rows });
+      tables.push({ database, table: table.replace(/^only /, ""), partitionOf: null, rows });
     }
   return { databases: [...names.keys()], tables };
 }

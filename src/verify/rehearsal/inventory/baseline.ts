@@ -64,7 +64,11 @@ const locationOf = ({ records, stateDirectory }: BaselineOptions): RecordsLocati
   records ?? { kind: "folder", path: join(stateDirectory, "inventories") };
 
 /** Returns null for standard input without a name, which could be any backup. */
-function baselineFile(name: string, { spec, engine, backup }: ResolvedSource, { namedBy }: BaselineOptions): string | null {
+function baselineFile(
+  name: string,
+  { spec, engine, backup }: ResolvedSource,
+  { namedBy }: BaselineOptions,
+): string | null {
   const location = formatRepositoryLocation(spec.repository.storage);
   if (location === "-" && namedBy === "backup") return null;
   const workload = backup.kind === "repository" ? backup.choice.backup.workload : spec.workload;
@@ -116,13 +120,16 @@ export async function compareWithBaseline(
   const report = (problem: Problem) => journal.addProblems([problem], name);
   const state = (title: string, text: string) => journal.limitations.push(`${title} (${name}): ${text}.`);
 
-  const before = file === null ? null : await readBaseline(file, options, signal).catch((cause: unknown) => {
-    signal.throwIfAborted();
-    const what = `the last passing inventory cannot be read from ${path}: ${errorMessage(cause)}`;
-    const remedy = `${readRemedy(locationOf(options))}; --accept-inventory replaces a damaged file`;
-    report((options.acceptsLosses ? warning : unverified)("INVENTORY_NOT_COMPARED", what, remedy));
-    return null;
-  });
+  const before =
+    file === null
+      ? null
+      : await readBaseline(file, options, signal).catch((cause: unknown) => {
+          signal.throwIfAborted();
+          const what = `the last passing inventory cannot be read from ${path}: ${errorMessage(cause)}`;
+          const remedy = `${readRemedy(locationOf(options))}; --accept-inventory replaces a damaged file`;
+          report((options.acceptsLosses ? warning : unverified)("INVENTORY_NOT_COMPARED", what, remedy));
+          return null;
+        });
   const known = new Set([inventory, before ?? inventory].flatMap(comparedTables).map(qualifiedName));
   const exemptTables = [
     ...new Set([...(before?.exemptTables ?? []), ...options.exemptTables.filter((each) => known.has(each))]),
