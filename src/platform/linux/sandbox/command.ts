@@ -153,10 +153,11 @@ export function supervisorSetupScript(
 }
 
 /** Exits with 0 if a child of bwrap keeps the capabilities that `supervisorSetupScript` needs. */
-export const supervisorProbeCommand = (tools: SandboxTools): string[] => [
-  ...["env", "-i", `PATH=${SETUP_PATH}`, ...newNetworkCommand(tools)],
-  ...[tools.bwrap, "--cap-add", "ALL", "--bind", "/", "/", "--", "mount", "-t", "tmpfs", "tmpfs", "/run"],
-];
+export const supervisorProbeCommand = (tools: SandboxTools): string[] =>
+  [
+    ["env", "-i", `PATH=${SETUP_PATH}`, ...newNetworkCommand(tools)],
+    [tools.bwrap, "--cap-add", "ALL", "--bind", "/", "/", "--", "mount", "-t", "tmpfs", "tmpfs", "/run"],
+  ].flat();
 
 /** Creates the network namespace of a sandbox, and the user namespace that owns it. */
 export const newNetworkCommand = ({ unshare }: SandboxTools): string[] => [
