@@ -17,7 +17,12 @@ import {
 } from "../../platform/provisioning/sources.ts";
 import { removeTree } from "../../platform/runtime/files/files.ts";
 import { readInstallStamp } from "../../platform/provisioning/atomic-install.ts";
-import { findExecutable, runCommand, isExecutableFile } from "../../platform/runtime/process.ts";
+import {
+  executableDirectories,
+  findExecutable,
+  runCommand,
+  isExecutableFile,
+} from "../../platform/runtime/process.ts";
 import type { EngineInstallation } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 
@@ -67,6 +72,8 @@ export interface ProvisionOptions {
   readonly installed?: (series: string) => readonly string[];
   /** If false, nothing is downloaded. */
   readonly allowsDownload?: boolean;
+  /** Tries PATH first and the cache last, because only the user's own installation can have further extensions. */
+  readonly prefersHost?: boolean;
 }
 
 const SOURCE = "Debian packages";
@@ -87,8 +94,10 @@ export async function provisionBinaries(
     return definiteFailure("ENGINE_VERSION_UNKNOWN", what, SEARCHED, "use a supported version");
   }
   const rejections: string[] = [];
+  // Without a version, a server that comes later on PATH must not displace the first.
+  const lookup = version === null ? { findProgram: findExecutable, ...options } : options;
   for (const wantedVersion of version === null ? binaries.series : [version]) {
-    const installation = await findInstalled(binaries, wantedVersion, signal, options, rejections);
+    const installation = await findInstalled(binaries, wantedVersion, signal, lookup, rejections);
     if (installation !== null) return done(installation);
   }
   const fetched =
@@ -116,20 +125,38 @@ const cacheDirectoryOf = (binaries: EngineBinaries, cacheDirectory: string, want
 async function candidateInstallations(
   binaries: EngineBinaries,
   series: readonly string[],
-  { findProgram = findExecutable, installed }: Pick<ProvisionOptions, "findProgram" | "installed">,
+  {
+    findProgram,
+    installed,
+    prefersHost,
+  }: Pick<ProvisionOptions, "findProgram" | "installed" | "prefersHost">,
 ): Promise<(readonly string[])[]> {
-  const candidates = series.flatMap(
+  const packaged = series.flatMap(
     (each) => installed?.(each).map((at) => [at]) ?? binaries.installedDirectories(each),
   );
-  const onPath = await findProgram(binaries.programs[0]);
-  if (onPath !== null) candidates.push(binaries.toolDirectories(dirname(await realpath(onPath))));
+  const [server] = binaries.programs;
+  const lookups =
+    findProgram === undefined
+      ? executableDirectories().map((each) => findExecutable(server, [each]))
+      : [findProgram(server)];
+  const onPath: (readonly string[])[] = [];
+  for (const path of await Promise.all(lookups))
+    if (path !== null) onPath.push(binaries.toolDirectories(dirname(await realpath(path))));
+  const candidates = prefersHost === true ? [...onPath, ...packaged] : [...packaged, ...onPath];
   return candidates.filter(([first], at) => candidates.findIndex((other) => other[0] === first) === at);
 }
 
-async function findInstalled(
+async function findInstalled(...args: Parameters<typeof findOnHost>): Promise<EngineInstallation | null> {
+  const [binaries, wantedVersion, , options, rejections] = args;
+  const inCache = () => findInCache(binaries, wantedVersion, options, rejections);
+  return options.prefersHost === true
+    ? ((await findOnHost(...args)) ?? (await inCache()))
+    : ((await inCache()) ?? (await findOnHost(...args)));
+}
+
+async function findInCache(
   binaries: EngineBinaries,
   wantedVersion: string,
-  signal: AbortSignal,
   options: ProvisionOptions,
   rejections: string[],
 ): Promise<EngineInstallation | null> {
@@ -146,6 +173,16 @@ async function findInstalled(
     rejections.push(`cache: ${unusableReason}`);
     await removeTree(directory); // cached by an earlier release; a newer version may be available
   }
+  return null;
+}
+
+async function findOnHost(
+  binaries: EngineBinaries,
+  wantedVersion: string,
+  signal: AbortSignal,
+  options: ProvisionOptions,
+  rejections: string[],
+): Promise<EngineInstallation | null> {
   for (const directories of await candidateInstallations(
     binaries,
     [binaries.seriesOf(wantedVersion)],

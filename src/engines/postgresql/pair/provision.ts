@@ -4,12 +4,10 @@ import { join } from "node:path";
 import type { Outcome } from "../../../core/outcome.ts";
 import { isFatalInstallFailure } from "../../../platform/provisioning/sources.ts";
 import type { EngineInstallation } from "../../contracts/engine.ts";
-import { installNewerSeries, type NewerSeries } from "../provision/newer-series.ts";
+import { installNewerSeries, NEWER_CACHE, type NewerSeries } from "../provision/newer-series.ts";
 import { isInDistribution, type ProvisionOptions, provisionPostgresql } from "../provision/provision.ts";
 
 const SERIES = ["18", "17"] as const satisfies readonly NewerSeries[];
-/** The name dates from when wheels were the only source. Existing caches use it. */
-const NEWER_CACHE = "postgresql-wheels";
 
 export async function provisionPair(
   version: string | null,

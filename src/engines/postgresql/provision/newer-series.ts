@@ -1,4 +1,4 @@
-// Installs PostgreSQL 17 or 18 on a distribution that has neither: from conda-forge or, without micromamba, from a pinned Python wheel.
+// Installs a series of PostgreSQL that the distribution lacks: from conda-forge or, for 17 and 18 without micromamba, from a pinned Python wheel.
 // Callers pass a cache directory other than the driver's own, because there the newest series would run for every plan that names no version.
 import { symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -69,8 +69,12 @@ function wheelSource(series: keyof typeof PACKAGES, cacheDirectory: string): Sof
   };
 }
 
-const CONDA_VERSIONS = { "17": "17.10", "18": "18.6" } as const;
+/** A series without a minor version gets the newest release. */
+const CONDA_VERSIONS = { "15": "15", "16": "16", "17": "17.10", "18": "18.6", "19": "19" } as const;
 export type NewerSeries = keyof typeof CONDA_VERSIONS;
+export const isNewerSeries = (series: string): series is NewerSeries => Object.hasOwn(CONDA_VERSIONS, series);
+/** Below the cache directory. The name dates from when wheels were the only source. Existing caches use it. */
+export const NEWER_CACHE = "postgresql-wheels";
 
 /** Afterwards `provisionPostgresql` finds the series in `cacheDirectory`. */
 export function installNewerSeries(
@@ -84,15 +88,16 @@ export function installNewerSeries(
     directory,
     skipReason: condaForgeProblem,
     install: async (staging) => {
-      const version = CONDA_VERSIONS[series];
-      await installCondaPackages({ specs: [`postgresql==${version}`], withDependencies: true }, staging);
+      const specs = [`postgresql=${CONDA_VERSIONS[series]}`];
+      const bin = await installCondaPackages({ specs, withDependencies: true }, staging);
       await symlink(`${CONDA_PREFIX}/bin`, join(staging.stagingDirectory, "bin"));
-      return version;
+      const { stdout } = await runCommandOk([join(bin, "postgres"), "--version"], { signal: staging.signal });
+      return /\d+\.\d+/.exec(stdout)?.[0] ?? series;
     },
   };
   return installFromSources(
     `PostgreSQL ${series}`,
-    [condaForge, wheelSource(series, directory)],
+    [condaForge, ...(series === "17" || series === "18" ? [wheelSource(series, directory)] : [])],
     provisioning,
   );
 }

@@ -29,7 +29,14 @@ export const POSTGRESQL: EngineBinaries = {
   engine: "postgresql",
   title: "PostgreSQL",
   programs: POSTGRESQL_BINARIES,
-  optionalPrograms: ["pg_receivewal", "pg_combinebackup", "psql", "pg_restore", "pg_checksums"], // for backups and dumps
+  optionalPrograms: [
+    "pg_receivewal",
+    "pg_combinebackup",
+    "psql",
+    "pg_restore",
+    "pg_checksums",
+    "pg_verifybackup",
+  ], // for backups and dumps
   versionOutputPattern: /^postgres \(PostgreSQL\) (\d+(?:\.\d+)?)/m,
   series: ["18", "17", "16", "15"],
   olderSeries: ["14", "13", "12", "11", "10"],

@@ -12,7 +12,9 @@ const SERVER_DIRECTORIES = ["bin", "sbin", "lib", "lib64", "libexec", "scripts",
 async function serverPaths(binary: string): Promise<string[]> {
   const directory = dirname(await realpath(binary));
   const prefix = dirname(directory);
-  if ((await fileSize(join(prefix, INSTALL_STAMP))) !== null) return [prefix];
+  // In Outlast's cache, `bin` can be a link into the installation.
+  for (const installation of [dirname(dirname(binary)), prefix])
+    if ((await fileSize(join(installation, INSTALL_STAMP))) !== null) return [installation];
   return [directory, ...SERVER_DIRECTORIES.map((name) => join(prefix, name))];
 }
 
