@@ -27,6 +27,30 @@ export const VERIFY_REHEARSALS_ERRORS = {
     remedy:
       "Restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it.",
   },
+  DEPENDENCY_MISSING: {
+    exitCodes: [1],
+    meaning: "A restored object, such as a function or a view, depends on something that the backup lacks.",
+    remedy: "Include that in the backup. If production lacks it too, correct or drop the object there.",
+  },
+  DUMP_END_UNKNOWN: {
+    exitCodes: [5],
+    meaning:
+      "The backup loads, but lacks the closing lines or the manifest that would show that it is complete.",
+    remedy: "Keep the comments of a dump, and the manifest of a base backup.",
+  },
+  DUMP_VERSION_DIFFERS: {
+    exitCodes: [],
+    meaning:
+      "A dump was loaded into another major version than production's, or a newer `pg_dump` wrote a setting that production's version rejects.",
+    remedy:
+      "Take dumps with the client of the server's version, and install that server on the host that rehearses them.",
+  },
+  INDEX_CORRUPT: {
+    exitCodes: [1],
+    meaning:
+      "An index of a physical backup is corrupt, or lacks rows of its table. As a warning: the index could not be verified.",
+    remedy: "Verify the index in production, rebuild it, and take a new full backup.",
+  },
   DUMP_FILTERED: {
     exitCodes: [1, 5],
     meaning: "The dump shows that it was taken without some of the data, such as the rows of certain tables.",

@@ -16,7 +16,10 @@ export interface RehearsalDriver {
   recogniseDirectory?(path: string): Promise<DumpHeader | null>;
   /** Provides the series of `version`. With `orLater`, a later series will do. */
   provision(
-    wanted: { readonly version: string | null; readonly orLater: boolean },
+    wanted: { readonly version: string | null; readonly orLater: boolean } & Pick<
+      DumpHeader,
+      "clientVersion"
+    >,
     signal: AbortSignal,
     options: ProvisionOptions,
   ): Promise<CopyInstallation>;
@@ -39,8 +42,10 @@ export type CopyInstallation = Omit<EngineInstallation, "engine">;
 export interface DumpHeader {
   /** "physical" is a copy of the server's files, such as the output of pg_basebackup. */
   readonly format: "script" | "archive" | "tar" | "physical";
-  /** The oldest server version that can load it; null if the dump does not say. */
+  /** The version of the server that was dumped; null if the dump does not say. */
   readonly version: string | null;
+  /** The oldest version of the client programs that can read it, if that can differ from the server's. */
+  readonly clientVersion?: string | null | undefined;
   readonly database: string | null;
 }
 

@@ -21,7 +21,13 @@ const BACKUP_CODES: readonly ErrorCode[] = [
   "RESTORED_SERVER_FAILED",
   "RESTORED_WRONG_POINT",
 ];
-const HOST_CODES: readonly ErrorCode[] = ["ENVIRONMENT_FAILED", "HOST_CANNOT_TEST", "RESTORED_CANNOT_START"];
+const HOST_CODES: readonly ErrorCode[] = [
+  "COLLATION_VERSION_DIFFERS",
+  "DATABASE_UNUSABLE",
+  "ENVIRONMENT_FAILED",
+  "HOST_CANNOT_TEST",
+  "RESTORED_CANNOT_START",
+];
 /** These tools have one code for damage, and for a repository that they cannot reach. */
 const TOOL_CODES: readonly ErrorCode[] = ["BARMAN_FAILED", "PGBACKREST_FAILED"];
 /** How the operating system and the servers report that the host has run out of something. */

@@ -212,15 +212,10 @@ for (const [title, script, cause] of [
     "pg_dump shop | sed 's/^private-7\\t.*/a\\tdoes not exist/' >dump",
     /only to standard error/,
   ],
-  ["has only the schema", "pg_dump -s shop >dump", /has no rows/],
+  ["has only the schema", "pg_dump -s shop >dump", /leaves out the rows of .*customers/],
   ["is empty", ": >dump", /empty/],
   ["was saved by Windows PowerShell", "pg_dump shop | iconv -f UTF-8 -t UTF-16 >dump", /UTF-16/],
   ["has CR as its line end", "pg_dump shop | tr '\\n' '\\r' >dump", /carriage returns/],
-  [
-    "needs a missing extension",
-    "pg_dump shop | sed 's/EXISTS dblink/EXISTS absent/' >dump",
-    /extension "absent" is not available|absent\.control/,
-  ],
 ] as const)
   test(`a dump that ${title} fails with that cause`, async () => {
     await shell(`rm -rf dump; ${script}`);
@@ -228,6 +223,14 @@ for (const [title, script, cause] of [
     assert.equal(code, 1, all);
     assert.match(status.problems[0]?.cause ?? "", cause);
   });
+
+test("a dump that needs a missing extension cannot be tested on this host", async () => {
+  await shell("rm -rf dump; pg_dump shop | sed 's/EXISTS dblink/EXISTS absent/' >dump");
+  const { code, all, status } = await rig.run(["dump"]);
+  assert.equal(code, 3, all);
+  assert.match(status.problems[0]?.cause ?? "", /extension "absent" is not available|absent\.control/);
+  assert.match(status.problems[0]?.remedy ?? "", /^install the extension/);
+});
 
 test("a pgBackRest repository is replayed to its end and left unchanged, and fails without the WAL of its backup", async (t) => {
   await using source = await startPgbackrestRig(t.signal, () => "");
@@ -289,7 +292,7 @@ test("a backup without the server's settings passes with a warning", async () =>
   );
 });
 
-test("a library that this host lacks fails the rehearsal of a physical backup, whose warnings are shown", async () => {
+test("a physical backup with a library that this host lacks is not tested, and its warnings are shown", async () => {
   await rm(join(live.data, "pg_hba.conf"));
   await writeFile(join(live.data, "postgresql.auto.conf"), "shared_preload_libraries = 'absent'\n");
   await rig.backUp(
@@ -297,7 +300,7 @@ test("a library that this host lacks fails the rehearsal of a physical backup, w
     "shop",
   );
   const { code, all, status } = await rig.run([rig.repository, "--password-file", rig.passwordFile]);
-  assert.equal(code, 1, all);
+  assert.equal(code, 3, all);
   assert.match(status.problems[0]?.cause ?? "", /could not access file "absent"/);
   assert.match(all, /pg_hba\.conf is not completely in the backup/);
   assert.doesNotMatch(all, /connect with/);

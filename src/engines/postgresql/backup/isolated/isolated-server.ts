@@ -21,6 +21,7 @@ import {
   type IsolatedSession,
   ISOLATED_SOCKET_PORT,
 } from "./login.ts";
+import { withLocales } from "./locales.ts";
 import { watchRecovery } from "./recovery-progress.ts";
 import { parseControlData } from "../../data/control-data.ts";
 import { limitsInControlData } from "../../config/standby-limits.ts";
@@ -80,7 +81,12 @@ function serverSettings(
   control: ControlSettings,
   overrides: PostgresqlSettings,
 ): PostgresqlSettings {
-  const limits = Object.entries(control.limits).map(([name, needed]): [string, string] => [
+  // Without WAL there can be no senders.
+  const needs = {
+    ...control.limits,
+    ...(overrides["wal_level"] === "minimal" ? { max_wal_senders: 0 } : {}),
+  };
+  const limits = Object.entries(needs).map(([name, needed]): [string, string] => [
     name,
     String(Math.max(needed, Number(overrides[name] ?? 0), name === "max_connections" ? CONNECTIONS_MIN : 0)),
   ]);
@@ -121,7 +127,7 @@ export async function startIsolatedPostgresql(
       await readControlSettings(dataDirectory, programs, signal),
       settings,
     );
-  const command = [programs["postgres"] ?? "postgres", "-D", dataDirectory];
+  const command = await withLocales(dataDirectory, [programs["postgres"] ?? "postgres", "-D", dataDirectory]);
   let currentSettings = await computeSettings();
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => restoreAutoConf(dataDirectory));

@@ -92,7 +92,7 @@ export async function openIsolatedSession(
 
 const AS_TEXT = { getTypeParser: () => (value: string) => value };
 
-/** Returns the first value of the first row, as text. Throws QUERY_REFUSED, whose cause is the server's error. */
+/** Returns the first value of the last statement's result, as text. Throws QUERY_REFUSED, whose cause is the server's error. */
 export async function queryIsolated(
   { client, connection }: IsolatedSession,
   query: ValidationQuery,
@@ -100,12 +100,12 @@ export async function queryIsolated(
 ): Promise<string | null> {
   try {
     await using session = await openIsolatedSession(client, connection, query.database, signal);
-    const { rows } = await session.client.query<(string | null)[]>({
+    const results = await session.client.query<(string | null)[]>({
       text: query.text,
       rowMode: "array",
       types: AS_TEXT,
     });
-    return rows[0]?.[0] ?? null;
+    return [results].flat().at(-1)?.rows[0]?.[0] ?? null; // several statements give an array
   } catch (cause) {
     throw queryFailedError(cause, query);
   }

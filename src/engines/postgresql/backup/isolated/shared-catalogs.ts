@@ -57,6 +57,18 @@ export const readDatabaseNames = async (dataDirectory: string): Promise<string[]
   ...new Set((await rowsOf(dataDirectory, PG_DATABASE)).map(({ row }) => nameAt(row, 4))),
 ];
 
+/** The strings in pg_database that look like a locale. The byte before a short text has its length, including that byte. */
+export async function readDatabaseLocales(dataDirectory: string): Promise<string[]> {
+  const texts = (await rowsOf(dataDirectory, PG_DATABASE))
+    .filter(({ isLive }) => isLive)
+    .map(({ row }) => row.toString("latin1", 4 + NAME_BYTES));
+  return texts.flatMap((text) =>
+    [...text.matchAll(/[a-z]{2,3}_[A-Z]{2}/g)].map(({ index }) =>
+      text.slice(index, index + (text.charCodeAt(index - 1) >> 1) - 1),
+    ),
+  );
+}
+
 /** The role that initdb created, for backups that do not record a superuser. Returns initdb's usual name if the role is not found. */
 export async function readBootstrapSuperuser(dataDirectory: string): Promise<string> {
   const versions = (await rowsOf(dataDirectory, PG_AUTHID)).filter(

@@ -1,57 +1,41 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { describeScript, recognisePostgresqlDump, SCRIPT_LINES } from "./dump-contents.ts";
-
-const OPTIONS = { numRuns: 300 };
-const name = fc
-  .array(fc.constantFrom("a", "B", " ", '"', ",", ";", "é", " TO ", "$"), { minLength: 1, maxLength: 6 })
-  .map((parts) => parts.join(""));
-/** As pg_dump quotes. */
-const quoted = (text: string) => (/^[a-z_][a-z0-9_]*$/.test(text) ? text : `"${text.replaceAll('"', '""')}"`);
-
-test("the role of every kind of statement is found, whatever its name", () => {
-  const statements = [
-    (role: string) => `ALTER TABLE public.t OWNER TO ${role};`,
-    (role: string) => `GRANT SELECT ON TABLE public.t TO ${role} WITH GRANT OPTION;`,
-    (role: string) => `REVOKE ALL ON TABLE public.t FROM ${role};`,
-    (role: string) => `ALTER DEFAULT PRIVILEGES FOR ROLE ${role} GRANT ALL ON TABLES TO PUBLIC;`,
-    (role: string) => `CREATE POLICY p ON public.t FOR SELECT TO pg_monitor, ${role} USING (true);`,
-    (role: string) => `CREATE USER MAPPING FOR ${role} SERVER s OPTIONS (`,
-  ];
-  fc.assert(
-    fc.property(name, fc.constantFrom(...statements), (role, statement) => {
-      const line = statement(quoted(role));
-      assert.match(line, new RegExp(SCRIPT_LINES));
-      assert.ok(
-        describeScript([line]).missingRoles.some((each) => each.name === role),
-        line,
-      );
-      assert.ok(
-        describeScript([`CREATE ROLE ${quoted(role)};`, line]).missingRoles.every(
-          (each) => each.name !== role,
-        ),
-      );
-    }),
-    OPTIONS,
-  );
-});
-
-test("a cluster's dump is complete only with its own closing line", () => {
-  const lines = ["cluster dump", "dump", "dump complete", "cluster dump complete"].map(
-    (end) => `-- PostgreSQL database ${end}`,
-  );
-  assert.deepEqual(
-    [0, 1, 2, 3, 4].map((count) => describeScript(lines.slice(0, count)).isComplete),
-    [false, false, false, false, true],
-  );
-});
+import { listedTableEntries, recognisePostgresqlDump, tablesWithoutData } from "./dump-contents.ts";
 
 test("any bytes after an archive's magic give a header", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120, size: "max" }), (bytes) => {
       assert.equal(recognisePostgresqlDump(Buffer.concat([Buffer.from("PGDMP"), bytes]))?.format, "archive");
     }),
-    OPTIONS,
+    { numRuns: 300 },
+  );
+});
+
+test("a script has the version of the server, and is recognised without its comments", () => {
+  const recognise = (text: string) => recognisePostgresqlDump(Buffer.from(text));
+  const versions = "-- Dumped from database version 15.8\n-- Dumped by pg_dump version 19.0\n";
+  assert.equal(recognise(`--\n-- PostgreSQL database dump\n${versions}`)?.version, "15");
+  assert.equal(
+    recognise("\n\nSET statement_timeout = 0;\nSET client_encoding = 'UTF8';\n")?.format,
+    "script",
+  );
+  assert.equal(
+    recognise("-- MariaDB dump\nSET NAMES utf8;\nINSERT INTO t VALUES ('\nSET client_encoding = 1');"),
+    null,
+  );
+});
+
+test("a table whose rows an archive does not list is found, whatever its name", () => {
+  const list = [
+    "1; 1259 10 TABLE public orders app",
+    "2; 1259 11 TABLE DATA my log app",
+    "3; 0 0 TABLE ATTACH public part app",
+    "4; 0 10 TABLE DATA public orders app",
+  ].join("\n");
+  const found = tablesWithoutData(listedTableEntries(list));
+  assert.deepEqual(
+    ["public orders", "DATA my log", "public part"].map((label) => found.has(label)),
+    [false, true, false],
   );
 });

@@ -13,7 +13,10 @@ import { settingArguments } from "../../launch.ts";
 import { postgresqlStartError } from "../isolated/isolated-server.ts";
 import { isolatedConnectionOptions, logInToIsolated, queryIsolated } from "../isolated/login.ts";
 import { readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
-import { READABLE_TABLES, USABLE_DATABASES } from "../restore/roll-forward.ts";
+import { generatedLocales, missingLocaleError, withLocales } from "../isolated/locales.ts";
+import { findPostgresqlDefects } from "./defects.ts";
+import { takeInventory } from "./inventory.ts";
+import { hostErrorOf } from "./load-errors.ts";
 import { prepareLabPrimary } from "./lab-primary.ts";
 
 /** A restore turns these off in a copy. Applications may depend on them, and here they cannot reach production. */
@@ -32,9 +35,6 @@ const COPY_SETTINGS = {
 /** The last checkpoint writes all of shared_buffers. */
 const STOP_WITHIN_MS = 600_000;
 const DEFAULT_SOCKET_DIRECTORIES = ["/run/postgresql", "/tmp"];
-/** An extension such as PostGIS brings rows of its own, which must not make an empty database look full. */
-const USER_TABLES = `${READABLE_TABLES}
-  and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = pg_class.oid and deptype = 'e')`;
 const ROLES_WITHOUT_PASSWORD = String.raw`SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NULL AND rolname !~ '[\r\n]|^/'`;
 
 /**
@@ -72,14 +72,25 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
     ...COPY_SETTINGS,
   };
   const server = await startTemporaryServer(
-    [spec.programs["postgres"] ?? "postgres", "-D", dataDirectory, ...settingArguments(settings)],
+    await withLocales(dataDirectory, [
+      spec.programs["postgres"] ?? "postgres",
+      "-D",
+      dataDirectory,
+      ...settingArguments(settings),
+    ]),
     { directory: spec.logDirectory, stopSignal: "SIGINT" },
   );
   const version = Number.parseInt((await readText(join(dataDirectory, "PG_VERSION"))) ?? "", 10);
   const admin = await readBootstrapSuperuser(dataDirectory);
   const options = { ...isolatedConnectionOptions(runtimeDirectory, admin, version), port };
   const session = await server.waitFor(() => logInToIsolated(options, dataDirectory), signal);
-  if (session === null) throw postgresqlStartError(await server.log(), dataDirectory);
+  if (session === null) {
+    const log = await server.log();
+    throw (
+      hostErrorOf(/FATAL: +(.*)/.exec(log)?.[1] ?? "", dataDirectory, version) ??
+      postgresqlStartError(log, dataDirectory)
+    );
+  }
 
   const { rows } = await session.client.query<{ rolname: string }>(ROLES_WITHOUT_PASSWORD);
   const rules = accessRules(rows.map(({ rolname }) => rolname));
@@ -91,16 +102,20 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
     exited: server.exited,
     query,
     async tables(querySignal) {
-      const tables = new Map<string, string[]>();
-      for (const { name: database } of (await session.client.query<{ name: string }>(USABLE_DATABASES)).rows)
-        if (database !== "outlast")
-          tables.set(
-            database,
-            JSON.parse((await query({ database, text: USER_TABLES }, querySignal)) ?? "[]"),
-          );
-      return tables;
+      const { tables } = await takeInventory(session, false, querySignal);
+      return new Map(
+        [...Map.groupBy(tables, ({ database }) => database)].map(([name, group]) => [
+          name,
+          group.map(({ table }) => `only ${table}`),
+        ]),
+      );
     },
+    inventory: ({ readsRows }, querySignal) => takeInventory(session, readsRows, querySignal),
+    findDefects: (scope, querySignal) =>
+      findPostgresqlDefects(session, { ...scope, isFromDump: spec.isFromDump }, querySignal),
     async handOverToLab(lab, handOverSignal) {
+      const [locale] = await generatedLocales(dataDirectory);
+      if (locale !== undefined) throw missingLocaleError(locale, dataDirectory); // a lab's sites have only the host's
       const copy = { spec, session, accessRules: rules, settings: COPY_SETTINGS };
       const labPrimary = await prepareLabPrimary(copy, lab, handOverSignal);
       if (!(await server.stop(STOP_WITHIN_MS))) throw postgresqlStartError(await server.log(), dataDirectory);

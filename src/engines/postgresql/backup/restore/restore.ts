@@ -18,6 +18,8 @@ import { readBackupCatalogue } from "../../../backup/read-catalogue.ts";
 import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { untrustedRestoreProblems } from "../../../backup/untrusted-backups.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
+import { provideLocales } from "../isolated/locales.ts";
+import { provisionCopyServer } from "../rehearsal/provision.ts";
 import { readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
 import { deliverPostgresqlRestore } from "../delivery/deliver.ts";
 import { refuseTargetDuringFailover, refuseMislabelledBatches } from "../legacy-records.ts";
@@ -83,11 +85,15 @@ export async function prepareRecovery(
   const { directory, signal, resumableSteps = UNRECORDED_STEPS } = task;
   const startMs = clock.nowMs();
   const { version, admin, line } = task.choice.backup;
-  const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
+  const { programs } =
+    task.isRehearsal === true
+      ? await provisionCopyServer({ version, orLater: false }, signal, task)
+      : orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
   const stage = resumableSteps.inPlaceState()?.stage ?? null;
   // Left by a server that was killed. Another process may have its id by now.
   if (stage !== null) await rm(join(directory, "postmaster.pid"), { force: true });
   if (stage !== "whole") await fetchBackup(task, programs);
+  if (task.isRehearsal === true) await provideLocales(directory, signal);
   const serverSpec: IsolatedPostgresqlSpec = {
     directory,
     signal,

@@ -237,7 +237,7 @@ function verifyReplayEnd({ branch, target }: WalReplay, end: ReplayEnd, dataDire
 }
 
 /** Tablespaces are recovered in place, as directories in pg_tblspc. An ordinary server expects links there. */
-async function linkTablespaces(dataDirectory: string): Promise<void> {
+export async function linkTablespaces(dataDirectory: string): Promise<void> {
   const links = join(dataDirectory, "pg_tblspc");
   const tablespaceDirectory = join(dataDirectory, TABLESPACES);
   for (const oid of await listDirectory(links)) {
@@ -249,7 +249,7 @@ async function linkTablespaces(dataDirectory: string): Promise<void> {
 }
 
 /** Lists the tables that PostgreSQL can read without extensions, because no extension library is loaded here. */
-export const READABLE_TABLES = `select json_agg(format('only %I.%I', nspname, relname))
+const READABLE_TABLES = `select json_agg(format('only %I.%I', nspname, relname))
   from pg_class join pg_namespace space on space.oid = relnamespace join pg_am am on am.oid = relam
   where relkind = 'r' and relpersistence = 'p' and amname = 'heap' and nspname not in ('pg_catalog', 'information_schema')
   and not exists (select from pg_index join pg_class i on i.oid = indexrelid where indrelid = pg_class.oid and i.relam >= 16384)`;
