@@ -15,7 +15,7 @@ import { type ArchivedSegment, DamagedSegment, type ExternalArchive } from "../e
 import { fetchEachSegment } from "../external/fetch-segments.ts";
 import { scanCacheOf, withScanDirectory } from "../external/scan-directory.ts";
 import { openBucket } from "../s3/bucket.ts";
-import { barmanFailure, type BarmanLocation, findBarmanServer } from "./command.ts";
+import { barmanFailure, type BarmanLocation, findBarmanServer, INSTALL_BARMAN } from "./command.ts";
 import {
   backupListSchema,
   type BarmanBackup,
@@ -32,7 +32,7 @@ export async function openBarmanArchive(
   { cacheDirectory, env, progress, signal: openingSignal }: Omit<BackupContext, "repository">,
   stateDirectory: string,
 ): Promise<ExternalArchive<BarmanBackup>> {
-  const server = await findBarmanServer(location);
+  const server = await findBarmanServer(location, progress);
   const bucket = await openBucket({ ...location, kind: "s3" }, env);
   const scanCacheDirectory = scanCacheOf(cacheDirectory, "barman");
   const walRestoreHelp = await server.run("wal-restore", ["--help"], [], openingSignal);
@@ -66,7 +66,7 @@ export async function openBarmanArchive(
         1,
         `this version of barman-cloud-wal-restore would return a .partial file instead of ${path}`,
         server.location,
-        "install a version that has the option --no-partial, as with: pip install --upgrade 'barman[cloud]'",
+        `install a version that has the option --no-partial: ${INSTALL_BARMAN}`,
       );
     const unreadable = (reason: string) =>
       barmanFailure(server.location, `${path} cannot be read: ${reason}`);

@@ -10,7 +10,7 @@ export type BarmanLocation = Extract<ExternalLocation, { readonly kind: "barman"
 export interface BarmanServer {
   readonly name: string;
   readonly location: string;
-  /** Returns the standard output. `operands` follow the URL and the server's name. Throws BARMAN_FAILED. */
+  /** Returns the standard output. `operands` follow the URL and the server's name. Throws BARMAN_FAILED or TOOL_TOO_OLD. */
   run(
     command: Command,
     options: readonly string[],
@@ -23,6 +23,12 @@ const TIMEOUT_MS = { "backup-list": 1_800_000, "wal-restore": 1_800_000, restore
 type Command = keyof typeof TIMEOUT_MS;
 const OUTPUT_MAX_BYTES = 256 * 2 ** 20;
 
+/** The compression methods are separate extras. */
+export const INSTALL_BARMAN = "pip install --upgrade 'barman[cloud,snappy,zstandard,lz4]'";
+/** Barman cannot load a backup.info with a field that it does not know. Before 3.15, it omits that backup and exits with 0. */
+const UNKNOWN_FIELD = /(?:WARNING|ERROR): (.*(?:BackupInfo' object has no attribute|Unsupported field).*)/i;
+const UNREADABLE_BACKUP = /WARNING: (Unable to open backup\.info.{0,300})/g;
+
 export const barmanFailure = (location: string, what: string): OutlastError =>
   definiteError(
     "BARMAN_FAILED",
@@ -33,7 +39,7 @@ export const barmanFailure = (location: string, what: string): OutlastError =>
   );
 
 /** Throws TOOLS_MISSING. */
-export async function findBarmanServer({ address, credentialsFile }: BarmanLocation): Promise<BarmanServer> {
+export async function findBarmanServer({ address, credentialsFile }: BarmanLocation, progress: (line: string) => void): Promise<BarmanServer> {
   const location = `barman:${address}`;
   const program = await findExecutable("barman-cloud-restore");
   if (program === null)
@@ -42,7 +48,7 @@ export async function findBarmanServer({ address, credentialsFile }: BarmanLocat
       3,
       "barman-cloud-restore is not on PATH",
       location,
-      "install the package barman-cli-cloud, or run: pip install 'barman[cloud]'",
+      `install a Barman that is at least as new as the one that takes the backups: ${INSTALL_BARMAN}`,
     );
   const { origin, pathname } = new URL(address);
   const path = pathname.split("/").slice(1).map(decodeURIComponent);
@@ -65,7 +71,19 @@ export async function findBarmanServer({ address, credentialsFile }: BarmanLocat
           outputMaxBytes: OUTPUT_MAX_BYTES,
         },
       );
-      if (code === 0) return stdout;
+      const unknownField = UNKNOWN_FIELD.exec(stderr)?.[1];
+      if (unknownField !== undefined)
+        throw definiteError(
+          "TOOL_TOO_OLD",
+          3,
+          `this Barman is older than the one that wrote the backups, and cannot read them: ${unknownField.slice(0, 300)}`,
+          program,
+          `keep the backups, and upgrade Barman on this host: ${INSTALL_BARMAN}`,
+        );
+      if (code === 0) {
+        for (const [, line] of stderr.matchAll(UNREADABLE_BACKUP)) progress(`warning: Barman reports: ${line}`);
+        return stdout;
+      }
       const message =
         stderr
           .trim()

@@ -218,6 +218,15 @@ test("a Barman Cloud repository", async (t) => {
     assert.equal(code, 0, all);
   });
 
+  await t.test("is not blamed for a Barman that is too old to read it", async () => {
+    const old = await pythonPackages("barman", OLD_BARMAN, signal);
+    const oldFirst = { PATH: `${old}/bin:${env.PATH}`, PYTHONPATH: `${old}:${python}` };
+    const { code, all, status } = await rig.rehearse(spec, { ...env, ...oldFirst });
+    assert.deepEqual([code, status.problems.map((problem) => problem.code)], [3, ["TOOL_TOO_OLD"]], all);
+    assert.match(status.problems[0]?.cause ?? "", /has no attribute/);
+    assert.doesNotMatch(all, /expire/);
+  });
+
   /** The parts of the newest backup that hold `file` of a tablespace, and those after them. */
   async function partsFrom(file: string): Promise<string[]> {
     const [, oid = "", ...path] = file.split("/");
