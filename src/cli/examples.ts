@@ -9,6 +9,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "measure clean": ["outlast measure clean postgres://app@db.example.com/shop"],
   rehearse: [
     "outlast rehearse shop.dump",
+    "outlast rehearse 's3://backups/shop-*.sql.gz.age' --key-file backup.key",
     "outlast rehearse /mnt/backups/shop --password-file backup.password",
     "outlast rehearse shop.dump --name shop --records /mnt/records --check 'select count(*) > 100 from orders'",
     "outlast rehearse -f rehearsal.yaml --keep 30m",

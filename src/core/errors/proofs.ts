@@ -56,11 +56,11 @@ export const PROOF_ERRORS = {
     remedy: "Check its permissions and the clocks, restore it from a copy, or move it out of the location.",
   },
   REHEARSAL_BACKUP_STALE: {
-    exitCodes: [5],
+    exitCodes: [1, 5],
     meaning:
-      "A scheduled test restored data that is older than the rehearsal's RPO objective or, without one, the schedule's interval and grace period. The backups may have stopped.",
+      "The name or the time of the newest dump shows that it is older than --max-age, the RPO objective or the intervals of the earlier dumps allow. Or a scheduled test restored data that is older than the rehearsal's RPO objective or, without one, the schedule's interval and grace period. The backups may have stopped.",
     remedy:
-      "Check the job that takes the backups. If data of this age is acceptable, set spec.objectives.rpo in the rehearsal file.",
+      "Check the job that takes the backups. If data of this age is acceptable, raise --max-age, or set spec.objectives.rpo in the rehearsal file.",
   },
   SCHEDULE_NOT_INSTALLED: {
     exitCodes: [5],

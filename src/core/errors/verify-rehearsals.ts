@@ -13,6 +13,19 @@ export const VERIFY_REHEARSALS_ERRORS = {
       "A rehearsal has services, but only SQL checks or none. A service that is ready may still be unable to use its data.",
     remedy: "Add an HTTP or command check that makes the application read restored data.",
   },
+  BACKUP_UNFINISHED: {
+    exitCodes: [1],
+    meaning:
+      "The newest backup has a temporary name, changed while it was read, or is a dated directory without a dump. An older backup is never used instead.",
+    remedy:
+      "Repeat the command when the backup job has finished. If it is not running, find out why it stopped.",
+  },
+  DUMP_OMITTED: {
+    exitCodes: [],
+    meaning:
+      "The newest backup lacks a dump that the one before it had. The older dump is not loaded in its place.",
+    remedy: "Check the job that takes the backups, unless that database was dropped on purpose.",
+  },
   DATA_AGE_UNKNOWN: {
     exitCodes: [1, 5],
     meaning:
@@ -60,7 +73,7 @@ export const VERIFY_REHEARSALS_ERRORS = {
   DUMP_UNREADABLE: {
     exitCodes: [1],
     meaning:
-      "The file is empty, truncated, damaged or converted to UTF-16, or is not a dump of PostgreSQL or MariaDB.",
+      "The file is empty, truncated, damaged or converted to UTF-16, or is not a dump of a supported engine. An archive may also contain a path outside its directory.",
     remedy: "Check the exit code and the disk space of the job that writes the dump, and take a new one.",
   },
   ENVIRONMENT_FAILED: {

@@ -1,11 +1,8 @@
 // Reads a database dump as people keep it: a file, possibly compressed, or the directory of `pg_dump --format=directory`.
-import { open, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { whenAborted } from "../../platform/runtime/aborted.ts";
-import { errorMessage } from "../../platform/runtime/error-message.ts";
-import { ifMissing } from "../../platform/runtime/files/expected-errors.ts";
-import { fileSize } from "../../platform/runtime/files/files.ts";
 import { runCommand } from "../../platform/runtime/process.ts";
 import { startTemporaryServer } from "../shared/temporary-server.ts";
 
@@ -16,13 +13,15 @@ export interface DumpFile {
 }
 
 /** By the first bytes of a file, in hexadecimal. */
-const DECOMPRESSORS: Readonly<Record<string, string>> = {
+const DECOMPRESSORS = {
   "1f8b": "gzip",
   "28b52ffd": "zstd",
+  "502a4d18": "zstd", // pzstd begins with a skippable frame
   "425a68": "bzip2",
   fd377a585a00: "xz",
   "04224d18": "lz4",
-};
+  "02214c18": "lz4",
+} as const;
 const TABLE_OF_CONTENTS = "toc.dat";
 /** pg_dumpall states its version only after all roles. */
 const HEAD_BYTES = 2 * 1024 * 1024;
@@ -41,36 +40,20 @@ export function reportableLoadError(log: string): string | null {
   return MESSAGE_WITHOUT_DATA.test(message) ? message : null;
 }
 
-/** Returns null if `path` is neither a file nor a dump's directory. Throws DUMP_UNREADABLE. */
-export const findDumpFile = (path: string): Promise<DumpFile | null> =>
-  inspectPath(path).catch((cause: unknown) => {
-    throw definiteError(
-      "DUMP_UNREADABLE",
-      1,
-      errorMessage(cause),
-      path,
-      "run the rehearsal as a user that can read the backup",
-    );
-  });
+/** Pure. Takes the first bytes of a file, and returns null if it is not compressed. */
+export const decompressorOf = (head: Buffer) =>
+  Object.entries(DECOMPRESSORS).find(([start]) => head.toString("hex", 0, 8).startsWith(start))?.[1] ?? null;
 
-async function inspectPath(path: string): Promise<DumpFile | null> {
-  const stats = await stat(path).catch(ifMissing(null));
-  if (stats?.isDirectory() && (await fileSize(join(path, TABLE_OF_CONTENTS))) !== null)
-    return { path, decompressor: null };
-  if (!stats?.isFile()) return null;
-  await using file = await open(path, "r");
-  const magic = (await file.read(Buffer.alloc(8), 0, 8, 0)).buffer.toString("hex");
-  return {
-    path,
-    decompressor: Object.entries(DECOMPRESSORS).find(([start]) => magic.startsWith(start))?.[1] ?? null,
-  };
-}
+/** sh has no pipefail. A decompressor finds damage only at the end of the file, so what the consumer leaves is read too. */
+const DECOMPRESS_INTO = `program=$1; shift; exec 4>&1
+code=$({ { "$program" -dc <"$0" 3>&- 4>&-; echo $? >&3; } | { "$@" && cat >/dev/null; } 3>&- >&4 4>&-; } 3>&1) || exit
+exit "$code"`;
 
-/** Pure. A command that pipes the decompressed file into `consumer`, and exits with the consumer's code. */
+/** Pure. A command that pipes the decompressed file into `consumer`. It exits with the consumer's code, or else the decompressor's. */
 export const pipedInto = ({ path, decompressor }: DumpFile, consumer: readonly string[]): string[] => [
   "sh",
   "-c",
-  decompressor === null ? 'shift; exec "$@" <"$0"' : 'program=$1; shift; "$program" -dc <"$0" | "$@"',
+  decompressor === null ? 'shift; exec "$@" <"$0"' : DECOMPRESS_INTO,
   path,
   decompressor ?? "",
   ...consumer,
@@ -79,12 +62,28 @@ export const pipedInto = ({ path, decompressor }: DumpFile, consumer: readonly s
 export const unreadableDumpError = (path: string, reason: string): OutlastError =>
   definiteError("DUMP_UNREADABLE", 1, reason, path, "check the job that writes the dump, and take a new one");
 
+/** Reads the start of a decompressed file, which messages call `name`. Throws DUMP_UNREADABLE if it is empty. */
+export async function readFirstBytes(
+  { path, decompressor }: DumpFile,
+  count: number,
+  signal: AbortSignal,
+  name = "the dump",
+): Promise<Buffer> {
+  const reader = decompressor === null ? ["cat"] : [decompressor, "-dc"];
+  const { stdout, stderr } = await runCommand(
+    ["sh", "-c", `"$@" <"$0" | head -c ${count} | base64`, path, ...reader],
+    { signal },
+  );
+  if (stdout !== "") return Buffer.from(stdout, "base64");
+  throw unreadableDumpError(
+    name,
+    stderr.trim() === "" ? `${name} is empty` : `${name} cannot be read: ${stderr.trim()}`,
+  );
+}
+
 export async function readDumpHead(file: DumpFile, signal: AbortSignal): Promise<Buffer> {
   const path = (await stat(file.path)).isDirectory() ? join(file.path, TABLE_OF_CONTENTS) : file.path;
-  const head = ["sh", "-c", `head -c ${HEAD_BYTES} | base64`];
-  const { stdout, stderr } = await runCommand(pipedInto({ ...file, path }, head), { signal });
-  if (stdout === "") throw unreadableDumpError(file.path, stderr.trim() || "the dump is empty");
-  const bytes = Buffer.from(stdout, "base64");
+  const bytes = await readFirstBytes({ ...file, path }, HEAD_BYTES, signal);
   refuseConvertedScript(file.path, bytes.toString("latin1"));
   return bytes;
 }

@@ -25,9 +25,12 @@ function withoutSecrets(key: string, value: unknown): unknown {
 }
 
 /** Two copies of a file in different directories test different backups. */
-function withAbsoluteSource<Entry extends { readonly from: string }>(entry: Entry, file: string): Entry {
-  const kind = parseRepositoryLocation(entry.from, null)?.kind ?? "folder";
-  return kind === "folder" ? { ...entry, from: resolve(dirname(file), entry.from) } : entry;
+function withAbsoluteSource<Entry extends { readonly from?: string | undefined }>(
+  entry: Entry,
+  file: string,
+): Entry {
+  const kind = parseRepositoryLocation(entry.from ?? "", null)?.kind ?? "folder";
+  return kind === "folder" ? { ...entry, from: resolve(dirname(file), entry.from ?? "") } : entry;
 }
 
 /** Returns null if the file keeps no records. */

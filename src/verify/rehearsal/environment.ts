@@ -56,19 +56,21 @@ const HOSTNAME = "rehearsal";
 /** Takes the place of root, which database servers refuse. */
 const ORDINARY_USER = { uid: 1_000, name: "rehearsal" };
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/** The variables with which restic, pgBackRest and the AWS tools find credentials in files. */
+/** The variables with which restic, pgBackRest, GPG and the AWS tools find credentials in files. */
 const CREDENTIAL_VARIABLES = [
   "AWS_SHARED_CREDENTIALS_FILE",
   "AWS_CONFIG_FILE",
   "AWS_WEB_IDENTITY_TOKEN_FILE",
   "PGBACKREST_CONFIG",
+  "GNUPGHOME",
 ];
 
 export const dataDirectoryOf = (workspace: string, name: string): string => join(workspace, "data", name);
 
 export const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: SourceContext): string[] =>
   [
-    ...sources.flatMap(({ repository: { passwordFile, tokenDirectory, storage } }) => [
+    ...sources.flatMap(({ keyFile, repository: { passwordFile, tokenDirectory, storage } }) => [
+      keyFile,
       passwordFile,
       tokenDirectory,
       "credentialsFile" in storage ? storage.credentialsFile : null,
@@ -76,6 +78,7 @@ export const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: Sourc
     ...CREDENTIAL_VARIABLES.map((name) => env[name]),
     join(home, ".aws"),
     join(home, ".ssh"),
+    join(home, ".gnupg"),
     "/etc/pgbackrest",
     "/etc/pgbackrest.conf",
   ].filter((path): path is string => path?.startsWith("/") === true);
@@ -105,7 +108,9 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
     shared.push({ source: await makeDirectory(join(workspace, "empty", String(index))), path });
   const paths = [
     ...spec.paths,
-    ...sources.flatMap(({ backup }) => (backup.kind === "dump" ? [backup.file.path] : [])),
+    ...sources.flatMap(({ backup }) =>
+      backup.kind === "dump" ? [backup, ...backup.following].map(({ file }) => file.path) : [],
+    ),
   ];
   const user = await userOf(spec, context);
   await using cleanup = new AsyncDisposableStack();

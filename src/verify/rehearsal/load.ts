@@ -2,15 +2,17 @@
 import { stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { parseEnv } from "node:util";
-import { parseRepositoryLocation, parseValidationQuery, type ValidationQuery } from "../../core/backup.ts";
+import { parseValidationQuery, type ValidationQuery } from "../../core/backup.ts";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { parseDurationMs } from "../../core/text/units.ts";
 import { isBelow, isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
+import { driverEnvironment } from "../../platform/runtime/directories.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { readUserText } from "../../platform/runtime/files/files.ts";
 import { realPathOf } from "../../platform/runtime/files/real-path.ts";
 import { formatYamlFinding } from "../../platform/yaml/finding.ts";
 import { readYaml } from "../../platform/yaml/read-yaml.ts";
+import { absoluteLocation, fetchLocation, parseBackupLocation } from "../../storage/backup/dumps/location.ts";
 import { type RehearsalDocument, rehearsalSchema } from "./schema.ts";
 import type { CheckSpec, CommandSpec, Probe, RehearsalSpec, ServiceSpec, SourceSpec } from "./spec.ts";
 import { type RuleViolation, ruleViolations, servicesInOrder } from "./validate.ts";
@@ -56,26 +58,35 @@ function sourceOf(
     entry.passwordFile ?? spec.passwordFile,
     entry.credentialsFile ?? spec.credentialsFile,
   ];
-  const parsed = parseRepositoryLocation(
-    entry.from,
+  const fetch =
+    "fetch" in entry && entry.fetch !== undefined
+      ? { command: entry.fetch, directory: absolute(".") }
+      : undefined;
+  const parsed = parseBackupLocation(
+    entry.from ?? "",
     credentialsFile === undefined ? null : absolute(credentialsFile),
+    driverEnvironment().env,
   );
   const storage =
-    parsed === null || parsed.kind === "folder"
-      ? ({ kind: "folder", path: absolute(entry.from) } as const)
-      : parsed;
+    fetch === undefined
+      ? absoluteLocation(parsed ?? { kind: "folder", path: entry.from ?? "" }, absolute)
+      : fetchLocation(fetch.command);
   const common = {
     name: entry.name,
     repository: { storage, passwordFile: passwordFile === undefined ? "" : absolute(passwordFile) },
     workload: entry.workload ?? entry.name,
   };
-  if ("path" in entry)
+  if (!("dump" in entry))
     return { ...common, kind: "directory", path: absolute(entry.path), hosts: [], port: null, dump: {} };
   const { version, timeQuery, ...names } = entry.dump;
   return {
     ...common,
     kind: "database",
-    path: null,
+    fetch,
+    snapshotPath: entry.snapshotPath,
+    keyFile: entry.keyFile && absolute(entry.keyFile),
+    maxAgeMs: entry.maxAge === undefined ? undefined : durationMs(entry.maxAge),
+    path: entry.path === undefined ? null : absolute(entry.path),
     hosts: entry.hosts.map((host) => host.toLowerCase()),
     port: entry.port ?? null,
     dump: {

@@ -17,6 +17,7 @@ import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
 import { isCausedByHost } from "./blame.ts";
+import type { DumpBackup } from "./dump-source.ts";
 import { credentialPaths, type EnvironmentPlan, openEnvironment } from "./environment.ts";
 import { hostFileLimitations } from "./host-files/limitations.ts";
 import { type HostData, NO_HOST_DATA, searchHostData } from "./host-files/search.ts";
@@ -136,7 +137,7 @@ export async function openSteps(
   for (const { spec: source, engine, server, backup } of sources)
     updateSource(journal, source.name, {
       engine,
-      identity: backup.kind === "repository" ? identityOfRecord(backup.choice.backup) : null,
+      identity: backup.kind === "repository" ? identityOfRecord(backup.choice.backup) : backup.identity,
       version: server?.installation.version ?? null,
       backup: backup.kind === "repository" ? backup.choice.backup.id : null,
     });
@@ -203,6 +204,7 @@ async function run(
   let hostData = NO_HOST_DATA;
   let start = clock.wall();
   let journal = newJournal(spec, [], clock);
+  let dumps: (DumpBackup & { readonly name: string })[] = [];
   let steps = null as StepContext | null;
   const id = `${newBackupId(start)}-${spec.name}`;
 
@@ -222,9 +224,16 @@ async function run(
     hostData = await findHostData(spec, workspace, context);
     const { hiddenFiles, hiddenPaths } = hostData;
     [start, journal] = [clock.wall(), newJournal(spec, hiddenPaths, clock)];
-    const sources = await resolveSources(spec, context);
+    const sources = await resolveSources(spec, workspace.directory, context);
+    dumps = sources.flatMap(({ spec: { name }, backup }) =>
+      backup.kind === "dump" ? [{ name, ...backup }] : [],
+    );
     cleanup.use(await reserveDiskSpace(workspace, sources, 0, context, stop));
     steps = cleanup.use(await openSteps({ spec, sources, workspace, hiddenFiles }, journal, context));
+    for (const { fetchMs } of dumps) {
+      journal.phasesMs.prepare -= fetchMs;
+      journal.phasesMs.fetch += fetchMs;
+    }
     if (!(await startCopies(steps))) return;
     for (const source of sources) {
       const save = await compareWithBaseline(source, id, baselineOptions, steps);
@@ -237,6 +246,8 @@ async function run(
   await recover()
     .then(() => signal.throwIfAborted())
     .catch(recordFailure);
+  // These come last, so that a stale backup is still tested.
+  for (const { name, problems } of dumps) journal.addProblems(problems, name);
   const hasEnded = () => signal.aborted || journal.problems.some(({ code }) => code === "ENVIRONMENT_FAILED");
   if (steps !== null && !hasEnded()) await recordAftermath(steps).catch(recordFailure);
 

@@ -38,7 +38,7 @@ const list = <T extends z.ZodType>(item: T, max = ITEMS_MAX) =>
 const credentials = { passwordFile: path.optional(), credentialsFile: path.optional() };
 const source = {
   name: name("a name"),
-  from: line("a repository or a dump file"),
+  from: line("a repository, a dump or a pattern"),
   workload: line("the backup's name in the repository").optional(),
   ...credentials,
 };
@@ -52,6 +52,12 @@ const process = { directory: path.optional(), ...environment };
 
 const database = z.strictObject({
   ...source,
+  from: source.from.optional(),
+  fetch: text("a shell command", /^[^\0]*\S[^\0]*$/).optional(),
+  snapshotPath: path.optional(),
+  keyFile: path.optional(),
+  maxAge: positiveDuration("26h").optional(),
+  path: path.optional(),
   hosts: list(host),
   port: port.optional(),
   dump: z

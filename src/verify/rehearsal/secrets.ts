@@ -20,6 +20,7 @@ export function secretMasker({ sources, services, checks }: RehearsalSpec): (tex
     .toSorted((a, b) => b.length - a.length);
   const withPasswords = [
     ...commands.map(({ argv }) => argv.join(" ")),
+    ...sources.flatMap(({ fetch }) => fetch?.command ?? []),
     ...variables.map(([, value]) => value),
     ...probes.flatMap((probe) => (probe.kind === "http" ? [probe.url] : [])),
   ];

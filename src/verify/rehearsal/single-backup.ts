@@ -1,6 +1,7 @@
 // Builds the rehearsal of one backup, which has no file and so no application.
 import { resolve } from "node:path";
 import type { RepositorySpec } from "../../core/backup.ts";
+import { absoluteLocation } from "../../storage/backup/dumps/location.ts";
 import type { RehearsalSpec } from "./spec.ts";
 
 /** Repositories without a password file are opened with the join token in `directory`. */
@@ -18,7 +19,7 @@ export function rehearsalOfRepository(
   workload: string | null,
 ): RehearsalSpec {
   const repository = {
-    storage: storage.kind === "folder" ? { ...storage, path: resolve(storage.path) } : storage,
+    storage: absoluteLocation(storage, resolve),
     passwordFile: passwordFile === "" ? "" : resolve(passwordFile),
   };
   const name = workload !== null && /^[a-z][a-z0-9-]{0,31}$/.test(workload) ? workload : "backup";

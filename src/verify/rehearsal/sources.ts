@@ -1,15 +1,13 @@
-// Finds the backup of each source of a rehearsal, and the server binaries that it needs. Nothing is restored yet, and no repository is written to.
-import { stat } from "node:fs/promises";
+// Finds the backup of each source of a rehearsal, and the server binaries that it needs. Dumps are fetched and unpacked, but nothing is
+// restored yet, and no repository is written to.
+import { join } from "node:path";
 import { type BackupRecord, formatRepositoryLocation, isExternalLocation } from "../../core/backup.ts";
 import { definiteError, usageError } from "../../core/outcome.ts";
 import type { BackupContext } from "../../engines/backup/contract.ts";
-import { type DumpFile, findDumpFile, unreadableDumpError } from "../../engines/backup/dump-file.ts";
 import { readBackupCatalogue } from "../../engines/backup/read-catalogue.ts";
-import type { CopyInstallation, DumpHeader } from "../../engines/backup/rehearsal-contract.ts";
+import type { CopyInstallation } from "../../engines/backup/rehearsal-contract.ts";
 import type { BackupRepository } from "../../engines/backup/repository-contract.ts";
 import type { RestoreChoice } from "../../engines/backup/restore-choice.ts";
-import { walkDirectoryTree } from "../../engines/files/backup/walk.ts";
-import { recogniseDump } from "../../engines/recognise-dump.ts";
 import { rehearsalDriverFor } from "../../engines/table.ts";
 import { chooseCommonRecoveryPoint } from "../../storage/backup/catalogue/common-recovery-point.ts";
 import { unreachableLogProblems } from "../../storage/backup/catalogue/problems.ts";
@@ -18,7 +16,16 @@ import { restoreRefusalError } from "../../storage/backup/output/restore-message
 import { connectRepository } from "../../storage/backup/repository/connect.ts";
 import { chooseLatest } from "../../storage/backup/restore/recovery-target.ts";
 import { withCompleteCatalogue } from "../../storage/backup/restore/restore-from-repository.ts";
+import { makeDirectory } from "../../platform/runtime/files/files.ts";
+import type { DumpContext, DumpPlace } from "../../storage/backup/dumps/contract.ts";
+import { openDumpPlace } from "../../storage/backup/dumps/locate.ts";
+import { asHostError, obtainNewestBackup } from "../../storage/backup/dumps/obtain.ts";
+import { openSnapshotPlace } from "../../storage/backup/dumps/restic-store.ts";
+import { noSpaceError } from "../../storage/backup/dumps/tools.ts";
+import { type DumpBackup, resolveDumps } from "./dump-source.ts";
+import { showProgress } from "./show-progress.ts";
 import type { RehearsalSpec, SourceSpec } from "./spec.ts";
+import { watchDiskSpace } from "./workspace.ts";
 
 export type SourceContext = Omit<BackupContext, "repository">;
 
@@ -27,12 +34,6 @@ interface RepositoryBackup {
   readonly repository: BackupRepository;
   readonly records: readonly BackupRecord[];
   readonly choice: RestoreChoice;
-}
-
-interface DumpBackup {
-  readonly kind: "dump";
-  readonly file: DumpFile;
-  readonly header: DumpHeader;
 }
 
 export interface ResolvedSource {
@@ -47,39 +48,6 @@ export interface ResolvedSource {
 
 const DIRECTORY_ENGINE = "files";
 const DEFECTS_MAX = 5;
-
-async function dumpBytes({ path }: DumpFile): Promise<number> {
-  const stats = await stat(path);
-  if (stats.isFile()) return stats.size;
-  let bytes = 0;
-  for await (const entry of walkDirectoryTree(path)) bytes += entry.stats.size;
-  return bytes;
-}
-
-async function resolveDump(
-  spec: SourceSpec,
-  file: DumpFile,
-  context: SourceContext,
-): Promise<ResolvedSource> {
-  if (spec.kind === "directory")
-    throw usageError(
-      `${spec.name}: a directory is restored from a repository, not from a file`,
-      file.path,
-      "back it up with 'outlast backup now file:///PATH'",
-    );
-  const recognised = await recogniseDump(file, context.signal);
-  if (recognised !== null) {
-    const { engine, driver, header } = recognised;
-    const wanted = { version: spec.dump.version ?? header.version, orLater: spec.dump.version === undefined };
-    const installation = await driver.provision(wanted, context.signal, context);
-    const server = { installation, port: spec.port ?? driver.defaultPort };
-    return { spec, engine, backup: { kind: "dump", file, header }, bytes: await dumpBytes(file), server };
-  }
-  throw unreadableDumpError(
-    file.path,
-    "the file is not a dump of PostgreSQL (pg_dump, pg_dumpall) or of MariaDB (mariadb-dump)",
-  );
-}
 
 function recordsOfWorkload(
   { name, workload }: SourceSpec,
@@ -104,31 +72,23 @@ function recordsOfWorkload(
       );
 }
 
-async function resolveRepository(spec: SourceSpec, context: SourceContext): Promise<ResolvedSource> {
+/** Returns null for a restic repository without a backup of Outlast's. */
+async function resolveRepository(spec: SourceSpec, context: DumpContext): Promise<ResolvedSource | null> {
   const { storage } = spec.repository;
   const location = formatRepositoryLocation(storage);
-  if (storage.kind === "folder")
-    await stat(storage.path).catch((cause: NodeJS.ErrnoException) => {
-      throw definiteError(
-        "REPOSITORY_MISSING",
-        3,
-        `there is no repository or dump at this path (${cause.code})`,
-        location,
-        "check the path, and the job that takes the backups",
-      );
-    });
-  if (Object.keys(spec.dump).length > 0)
-    throw usageError(
-      `${spec.name}: the key 'dump' applies only to a dump, and this is a repository`,
-      location,
-      "remove the key",
-    );
   const repository = withCompleteCatalogue(await connectRepository(spec.repository, context.signal));
   // An external repository has one workload, and gives it whatever name is asked for.
   const catalogue = await readBackupCatalogue(
     { ...context, repository },
     isExternalLocation(storage) ? spec.workload : null,
   );
+  if (catalogue.length === 0 && !isExternalLocation(storage) && spec.kind !== "directory") return null;
+  if (Object.keys(spec.dump).length > 0 || (spec.keyFile ?? spec.snapshotPath ?? spec.maxAgeMs) !== undefined)
+    throw usageError(
+      `${spec.name}: the keys 'dump', 'keyFile', 'snapshotPath' and 'maxAge' apply only to a dump, and this is a repository`,
+      location,
+      "remove the key or option; spec.objectives.rpo limits the age of a repository's data",
+    );
   const records = recordsOfWorkload(spec, catalogue, location);
   // A restore would fall back on an older backup, and so hide that the newest one is unusable.
   const defects = [
@@ -191,17 +151,61 @@ function atCommonRecoveryPoint(sources: readonly ResolvedSource[]): ResolvedSour
   });
 }
 
-export async function resolveSources(
-  { sources, isTogether }: RehearsalSpec,
-  context: SourceContext,
-): Promise<ResolvedSource[]> {
-  const resolved: ResolvedSource[] = [];
-  for (const spec of sources) {
-    const { storage } = spec.repository;
-    const dump = storage.kind === "folder" ? await findDumpFile(storage.path) : null;
-    resolved.push(
-      dump === null ? await resolveRepository(spec, context) : await resolveDump(spec, dump, context),
+/** The size of an archive's contents is not known in advance, and production may use the same disk. */
+async function watchingDisk<T>(context: DumpContext, work: (context: DumpContext) => Promise<T>): Promise<T> {
+  const stop = new AbortController();
+  await using _watch = watchDiskSpace(context.workDirectory, context.clock, () => stop.abort());
+  await using _progress = showProgress("fetching and unpacking", context.workDirectory, context);
+  return await work({ ...context, signal: AbortSignal.any([context.signal, stop.signal]) }).catch(
+    (cause: unknown) => {
+      throw stop.signal.aborted ? noSpaceError(context) : cause;
+    },
+  );
+}
+
+async function resolveSource(
+  spec: SourceSpec,
+  rpoMs: number | null,
+  context: DumpContext,
+): Promise<ResolvedSource> {
+  const location = formatRepositoryLocation(spec.repository.storage);
+  const startMs = context.clock.nowMs();
+  const obtain = (place: DumpPlace, watched: DumpContext) => {
+    if (spec.kind !== "directory") return obtainNewestBackup(place, spec, watched);
+    throw usageError(
+      `${spec.name}: a directory is restored from a repository, and this is none`,
+      location,
+      "back it up with 'outlast backup now file:///PATH'",
     );
+  };
+  let obtained = await watchingDisk(context, async (watched) => {
+    const place = await openDumpPlace(spec, watched);
+    return place === null ? null : await obtain(place, watched);
+  }).catch(asHostError(location, context));
+  if (obtained === null) {
+    const resolved = await resolveRepository(spec, context);
+    if (resolved !== null) return resolved;
+    obtained = await watchingDisk(context, async (watched) =>
+      obtain(await openSnapshotPlace(spec, spec.kind === null, watched), watched),
+    ).catch(asHostError(location, context));
   }
+  return await resolveDumps(
+    spec,
+    obtained,
+    { rpoMs, fetchMs: Math.floor(context.clock.nowMs() - startMs) },
+    context,
+  );
+}
+
+/** Dumps are fetched and unpacked below `workspace`. */
+export async function resolveSources(
+  { sources, isTogether, objectives }: RehearsalSpec,
+  workspace: string,
+  context: SourceContext & Pick<DumpContext, "clock">,
+): Promise<ResolvedSource[]> {
+  const workDirectory = await makeDirectory(join(workspace, "dumps"), 0o700);
+  const resolved: ResolvedSource[] = [];
+  for (const spec of sources)
+    resolved.push(await resolveSource(spec, objectives.rpoMs, { ...context, workDirectory }));
   return isTogether && resolved.length > 1 ? atCommonRecoveryPoint(resolved) : resolved;
 }

@@ -1,5 +1,6 @@
 // A validated rehearsal, with absolute paths and without defaults left to apply.
 import type { RepositorySpec, ValidationQuery } from "../../core/backup.ts";
+import type { DumpSource } from "../../storage/backup/dumps/contract.ts";
 
 export interface RehearsalSpec {
   readonly name: string;
@@ -23,19 +24,21 @@ export interface RehearsalSpec {
 }
 
 /** A backup to restore. */
-export interface SourceSpec {
+export interface SourceSpec extends DumpSource {
   readonly name: string;
   /** Null if the backup decides. */
   readonly kind: "database" | "directory" | null;
-  /** A "folder" location may also be a dump. `passwordFile` is empty if none was given. */
+  /** The location may also be a dump, a pattern or a directory of dumps. `passwordFile` is empty if none was given. */
   readonly repository: RepositorySpec;
   /** Null: the repository must have only one. */
   readonly workload: string | null;
-  /** Where the application expects a directory. */
+  /** Where the application expects a directory, or the file of a SQLite database. */
   readonly path: string | null;
   /** The names and addresses at which the application expects a database. */
   readonly hosts: readonly string[];
   readonly port: number | null;
+  /** The age at which the newest dump is stale. If absent, it follows from the RPO objective or from the earlier dumps. */
+  readonly maxAgeMs?: number | undefined;
   readonly dump: DumpOptions;
 }
 

@@ -176,8 +176,8 @@ async function restoreSource(
   const directory = dataDirectoryOf(context.workspace, name);
   if (backup.kind === "dump") {
     context.progress(`${name}: loading the dump, ${formatBackupSize(bytes)}`);
-    const { file, header } = backup;
-    const target = { database: spec.dump.database ?? header.database ?? name, user: spec.dump.user ?? null };
+    const { file, header, database, following } = backup;
+    const target = { database, following, user: spec.dump.user ?? null };
     const copy = { programs: server?.installation.programs ?? {}, dataDirectory: directory };
     await step(name, "restore", context, async () => {
       const task = { name, engine, file, header, password: spec.dump.password, ...target, ...copy };

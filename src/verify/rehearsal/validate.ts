@@ -1,7 +1,8 @@
 // Checks the rules of a rehearsal file that concern more than one value. Pure.
-import { REPOSITORY_LOCATION_FORMS, inDependencyOrder, parseRepositoryLocation } from "../../core/backup.ts";
+import { inDependencyOrder } from "../../core/backup.ts";
 import { didYouMean } from "../../core/text/suggest.ts";
 import type { YamlPath } from "../../platform/yaml/finding.ts";
+import { BACKUP_LOCATION_FORMS, parseBackupLocation } from "../../storage/backup/dumps/location.ts";
 import type { RehearsalDocument } from "./schema.ts";
 
 type Spec = RehearsalDocument["spec"];
@@ -15,8 +16,11 @@ function* sourceViolations(spec: Spec): Generator<RuleViolation> {
     yield [[], "a rehearsal needs at least one entry in databases or directories"];
   for (const section of ["databases", "directories"] as const)
     for (const [index, { from }] of spec[section].entries())
-      if (parseRepositoryLocation(from, null) === null)
-        yield [[section, index, "from"], `expected a dump file, ${REPOSITORY_LOCATION_FORMS}`];
+      if (from !== undefined && parseBackupLocation(from, null, {}) === null)
+        yield [[section, index, "from"], `expected ${BACKUP_LOCATION_FORMS}`];
+  for (const [index, entry] of spec.databases.entries())
+    if (keysSetIn(entry, ["from", "fetch"]).length !== 1)
+      yield [["databases", index], "a database needs exactly one of from and fetch"];
 }
 
 function* duplicateNames(spec: Spec): Generator<RuleViolation> {

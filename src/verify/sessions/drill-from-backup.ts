@@ -9,6 +9,7 @@ import { labSandbox } from "../lab/lab-sandbox.ts";
 import { resolverAddress } from "../lab/lab-config.ts";
 import { labHostOf } from "../lab/topology.ts";
 import { runDrill } from "../drills/run-drill.ts";
+import { provideDumpServer } from "../rehearsal/dump-source.ts";
 import { credentialPaths, type EnvironmentNetwork } from "../rehearsal/environment.ts";
 import {
   findHostData,
@@ -59,15 +60,20 @@ function applicationRegion({ sites, regions, strategy }: Plan, request: LabDrill
 }
 
 /** Finds the backups. A dump of the drilled database is loaded into the plan's version, unless it names its own. */
-async function resolveForPlan(spec: RehearsalSpec, plan: Plan, context: RehearsalContext) {
-  const resolved = await resolveSources(spec, context);
+async function resolveForPlan(spec: RehearsalSpec, plan: Plan, workspace: string, context: RehearsalContext) {
+  const resolved = await resolveSources(spec, workspace, context);
   const drilled = drilledSource(plan, resolved);
   if (hasPlanVersion(plan, drilled)) return { resolved, drilled };
   if (drilled.backup.kind !== "dump" || drilled.spec.dump.version !== undefined)
     throw wrongVersionError(plan, drilled);
   const dump = { ...drilled.spec.dump, version: plan.workload.version ?? undefined };
-  const sources = spec.sources.map((source) => (source === drilled.spec ? { ...source, dump } : source));
-  const inPlanVersion = await resolveSources({ ...spec, sources }, context);
+  const server = await provideDumpServer(
+    { ...drilled.spec, dump },
+    drilled.engine,
+    drilled.backup.header,
+    context,
+  );
+  const inPlanVersion = resolved.map((source) => (source === drilled ? { ...source, server } : source));
   return { resolved: inPlanVersion, drilled: drilledSource(plan, inPlanVersion) };
 }
 
@@ -86,7 +92,7 @@ async function run(
   if (hiddenPaths.length > 0)
     context.progress(`Hidden files: ${summariseFileCounts(hiddenPaths)}\n${HIDDEN_PATHS_REMEDY}`);
   for (const line of liveData.flatMap(problemLines)) context.progress(line);
-  const { resolved, drilled } = await resolveForPlan(spec, plan, context);
+  const { resolved, drilled } = await resolveForPlan(spec, plan, workspace.directory, context);
   // The restored copy is not on a site's disk, so it stays when that disk is wiped.
   const cloneCount = dataSites(plan).length - (request.fault.kind === loseSiteWithDisks.kind ? 0 : 1);
   const clonesBytes = drilled.bytes * cloneCount;
@@ -146,7 +152,11 @@ async function run(
     application,
     {
       extendsHold,
-      doubts: () => [...liveData, ...staleBackups()],
+      doubts: () => [
+        ...liveData,
+        ...staleBackups(),
+        ...resolved.flatMap(({ backup }) => (backup.kind === "dump" ? backup.problems : [])),
+      ],
       limitations: () => [
         ...steps.journal.limitations,
         ...additionsOf(steps.journal.sources).map((each) => `${ADDITIONS_TITLE}: ${steps.mask(each)}`),

@@ -2,7 +2,6 @@
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import type { ProofRecord } from "../../../core/api/proof-record.ts";
-import { REPOSITORY_LOCATION_FORMS, parseRepositoryLocation } from "../../../core/backup.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
@@ -23,9 +22,16 @@ import { rehearsalJunit } from "../../../verify/rehearsal/report/junit.ts";
 import { rehearsalMarkdown } from "../../../verify/rehearsal/report/markdown.ts";
 import { rehearsalPage } from "../../../verify/rehearsal/report/page.ts";
 import { rehearsalText } from "../../../verify/rehearsal/report/text.ts";
-import { rehearsalOfRepository, withTokenDirectory } from "../../../verify/rehearsal/single-backup.ts";
+import { withTokenDirectory } from "../../../verify/rehearsal/single-backup.ts";
 import type { RehearsalSpec } from "../../../verify/rehearsal/spec.ts";
-import { invalidLocationError, repositoryOptions } from "../../options/repository.ts";
+import {
+  backupArgument,
+  type BackupSourceOptions,
+  dumpOptions,
+  maxAgeOption,
+  rehearsalOfBackup,
+} from "../../options/backup-source.ts";
+import { repositoryOptions } from "../../options/repository.ts";
 import { durationUpToDays, givenOptions, outputOption } from "../../options/shared.ts";
 import { beginTest, type PendingTest } from "../../../storage/proof/pending.ts";
 import { resultOfError, storeRecords, warnIfNotStored } from "../../../storage/proof/record.ts";
@@ -35,11 +41,9 @@ import { rehearsalProof, rehearsalScope, unfinishedRehearsalProof } from "../../
 import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 
-interface Options extends CommandLineRehearsal {
+interface Options extends CommandLineRehearsal, BackupSourceOptions {
   readonly file?: string;
-  readonly passwordFile?: string;
   readonly certificates: string;
-  readonly workload?: string;
   readonly directory: string;
   readonly reports: string;
   readonly keep?: number;
@@ -50,22 +54,19 @@ interface Options extends CommandLineRehearsal {
 
 const EXIT_CODES = { passed: 0, failed: 1, untested: 3, inconclusive: 5 } as const;
 const KEEP_MAX_DAYS = 7;
-const BACKUP_OPTIONS = ["passwordFile", "credentialsFile", "workload"];
+const BACKUP_OPTIONS = [
+  "passwordFile",
+  "credentialsFile",
+  "workload",
+  "keyFile",
+  "snapshotPath",
+  "maxAge",
+  "database",
+  "serverVersion",
+];
 const FILE_OPTIONS = ["name", "check", "verify", "records"];
 
 const collect = (text: string, previous: readonly string[] = []): string[] => [...previous, text];
-
-function rehearsalOfBackup(
-  backup: string,
-  { passwordFile, credentialsFile, workload }: Options,
-): RehearsalSpec {
-  const location = parseRepositoryLocation(
-    backup,
-    credentialsFile === undefined ? null : resolve(credentialsFile),
-  );
-  if (location === null) throw invalidLocationError(backup, "outlast rehearse");
-  return rehearsalOfRepository({ storage: location, passwordFile: passwordFile ?? "" }, workload ?? null);
-}
 
 async function selectRehearsal(
   backup: string | undefined,
@@ -73,12 +74,13 @@ async function selectRehearsal(
   command: Command,
   onSubject: (subject: ProofSubject | null) => void,
 ): Promise<RehearsalSpec> {
-  if (backup !== undefined && options.file === undefined) {
-    const spec = withCommandLine(rehearsalOfBackup(backup, options), options);
+  const hasBackup = (backup ?? options.fetch) !== undefined;
+  if (hasBackup && options.file === undefined) {
+    const spec = withCommandLine(rehearsalOfBackup(backup, options, "outlast rehearse"), options);
     onSubject(commandLineProofSubject(spec, options));
     return spec;
   }
-  if (backup !== undefined || options.file === undefined)
+  if (hasBackup || options.file === undefined)
     throw usageError(
       "a rehearsal needs either a backup or a file",
       "outlast rehearse",
@@ -87,8 +89,8 @@ async function selectRehearsal(
   if (givenOptions(command).some((name) => BACKUP_OPTIONS.includes(name)))
     throw usageError(
       "these options apply only to a backup on the command line",
-      "--password-file, --credentials-file, --workload",
-      "set passwordFile, credentialsFile and workload in the rehearsal file",
+      "--password-file, --credentials-file, --workload, --key-file, --snapshot-path, --max-age, --database, --server-version",
+      "set passwordFile, credentialsFile, workload, keyFile, snapshotPath, maxAge and dump in the rehearsal file",
     );
   if (givenOptions(command).some((name) => FILE_OPTIONS.includes(name)))
     throw usageError(
@@ -174,10 +176,11 @@ export function build(): Command {
     .description(
       "Restore backups into an isolated environment, start your application, run your checks and write a report",
     )
-    .argument("[backup]", `a dump file, or a repository: ${REPOSITORY_LOCATION_FORMS}`)
+    .addArgument(backupArgument())
     .option("-f, --file <rehearsal>", "rehearsal file, with backups, services, checks and objectives");
   for (const option of repositoryOptions())
     if ([...BACKUP_OPTIONS, "certificates"].includes(option.attributeName())) command.addOption(option);
+  for (const option of [...dumpOptions(), maxAgeOption()]) command.addOption(option);
   return command
     .option("--name <name>", "name of the rehearsal; backups with the same name are compared with each other")
     .option("--check <query>", "query that must return true, as '[DATABASE:] QUERY' (repeatable)", collect)

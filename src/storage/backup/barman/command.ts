@@ -39,7 +39,10 @@ export const barmanFailure = (location: string, what: string): OutlastError =>
   );
 
 /** Throws TOOLS_MISSING. */
-export async function findBarmanServer({ address, credentialsFile }: BarmanLocation, progress: (line: string) => void): Promise<BarmanServer> {
+export async function findBarmanServer(
+  { address, credentialsFile }: BarmanLocation,
+  progress: (line: string) => void,
+): Promise<BarmanServer> {
   const location = `barman:${address}`;
   const program = await findExecutable("barman-cloud-restore");
   if (program === null)
@@ -81,7 +84,8 @@ export async function findBarmanServer({ address, credentialsFile }: BarmanLocat
           `keep the backups, and upgrade Barman on this host: ${INSTALL_BARMAN}`,
         );
       if (code === 0) {
-        for (const [, line] of stderr.matchAll(UNREADABLE_BACKUP)) progress(`warning: Barman reports: ${line}`);
+        for (const [, line] of stderr.matchAll(UNREADABLE_BACKUP))
+          progress(`warning: Barman reports: ${line}`);
         return stdout;
       }
       const message =

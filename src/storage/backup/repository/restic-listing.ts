@@ -6,8 +6,14 @@ import { hasRecordLabel, DATA_LABEL_PREFIX, labelsToRecord } from "./labels.ts";
 import { READER_GRACE_MS, type ResticCalls } from "./restic-calls.ts";
 import { shortSnapshotId, type ResticSnapshot } from "./snapshot-references.ts";
 
+interface ListedSnapshot extends ResticSnapshot {
+  readonly labels: readonly string[];
+  readonly hostname: string;
+  readonly paths: readonly string[];
+}
+
 export interface SnapshotListing {
-  readonly snapshots: readonly ResticSnapshot[];
+  readonly snapshots: readonly ListedSnapshot[];
   /** null: the list is complete. */
   readonly unreadable: Failure | null;
   /** What restic warned about, if anything. A complete list can have warnings: a snapshot was deleted while it was listed. */
@@ -24,7 +30,13 @@ const HARMLESS =
 const LISTING_FAILED = /could not load snapshots/;
 
 const listingSchema = z.array(
-  z.object({ id: z.string(), tags: z.array(z.string()).nullish(), time: z.string() }),
+  z.object({
+    id: z.string(),
+    tags: z.array(z.string()).nullish(),
+    time: z.string(),
+    hostname: z.string().default(""),
+    paths: z.array(z.string()).nullish(),
+  }),
 );
 
 export async function listResticSnapshots(
@@ -79,12 +91,14 @@ async function listOnce({ read, fail, where }: ResticCalls, workload: string | n
   const { stdout, stderr } = await read(["snapshots", "--json", ...filter], signal, LISTING);
   if (LISTING_FAILED.test(stderr)) throw fail(stderr);
   const warning = stderr.split("\n").find((line) => line.trim() !== "" && !HARMLESS.test(line));
-  const parsed = listingSchema.parse(JSON.parse(stdout || "[]") ?? []).map(({ id, time, tags }) => {
-    const labels = tags ?? [];
-    const dataOf =
-      labels.find((label) => label.startsWith(DATA_LABEL_PREFIX))?.slice(DATA_LABEL_PREFIX.length) ?? null;
-    return { id, time, labels, dataOf, record: labelsToRecord(labels, id) };
-  });
+  const parsed = listingSchema
+    .parse(JSON.parse(stdout || "[]") ?? [])
+    .map(({ id, time, tags, hostname, paths }) => {
+      const labels = tags ?? [];
+      const dataOf =
+        labels.find((label) => label.startsWith(DATA_LABEL_PREFIX))?.slice(DATA_LABEL_PREFIX.length) ?? null;
+      return { id, time, labels, hostname, paths: paths ?? [], dataOf, record: labelsToRecord(labels, id) };
+    });
   const ofWorkload = (name: string | null) => {
     const snapshots = parsed.filter(({ labels }) => name === null || labels.includes(`workload=${name}`));
     const unparsable = snapshots.filter(({ labels, record }) => record === null && hasRecordLabel(labels));
