@@ -19,6 +19,7 @@ import {
   newJoinToken,
   parseJoinToken,
   readJoinToken,
+  tunnelSecretOf,
 } from "../../platform/certificates/join-token.ts";
 import { holderOf } from "../../platform/certificates/load-identity.ts";
 import { identityFromToken } from "../../platform/certificates/read-credentials.ts";
@@ -46,6 +47,8 @@ export interface PreparedJoining extends Joining {
   readonly newToken: string | null;
   /** Null if the machine has no credentials yet. */
   readonly identity: TlsIdentity | null;
+  /** The tunnel's secret that follows from the machine's token, or null. */
+  readonly tunnelSecret: string | null;
 }
 
 async function readGivenToken(
@@ -87,7 +90,8 @@ export async function prepareJoining(
   signal: AbortSignal,
 ): Promise<PreparedJoining> {
   const planText = await readPlanText(file);
-  if (target.kind === "host") return { plan, planText, createsToken: false, newToken: null, identity: null };
+  if (target.kind === "host")
+    return { plan, planText, createsToken: false, newToken: null, identity: null, tunnelSecret: null };
   const site = target.kind === "site" ? target.name : null;
   const holder = holderOf(plan, site === null ? { region: target.name } : { site });
   const now = new Date(clock.wall());
@@ -121,7 +125,8 @@ export async function prepareJoining(
     : isTokenNew
       ? formatJoinToken(given)
       : null;
-  return { ...joining, newToken, identity };
+  const ownToken = newToken === null ? stored : parseJoinToken(newToken, plan.name, directory);
+  return { ...joining, newToken, identity, tunnelSecret: (ownToken && tunnelSecretOf(ownToken)) ?? null };
 }
 
 /** Stores a new token, and gives the machine's token to the services' user. `account` is null for root. */

@@ -51,6 +51,8 @@ import {
   missingAddressMessage,
 } from "./prerequisites.ts";
 import { daemonReload, enableService } from "./systemctl.ts";
+import { checkTunnelSecret } from "./tunnel.ts";
+import { ensureTunnelSecret } from "../../network/east-west/plan/create-secret.ts";
 import { nodeDirectoryForService, type ServiceCommand, servicePath } from "./units.ts";
 import { strategyOf } from "../../strategies/table.ts";
 import { memberDirectoryOf } from "../../engines/postgresql/adoption/adopt.ts";
@@ -108,7 +110,7 @@ export async function installOnThisMachine(
 }
 
 async function install(
-  { plan, planText, newToken, createsToken, identity }: PreparedJoining,
+  { plan, planText, newToken, createsToken, identity, tunnelSecret }: PreparedJoining,
   target: InstallTarget,
   options: InstallOptions,
   print: (line: string) => void,
@@ -131,7 +133,13 @@ async function install(
       "--user",
       "omit --user; the services of this site run as root",
     );
-  if (options.dryRun !== true) await checkInstallPrerequisites(plan, target, program, mountsDisk, signal);
+  const secretFile = plan.eastWest?.secretFile;
+  const derivesSecret =
+    secretFile !== undefined && tunnelSecret !== null && (await fileSize(secretFile)) === null;
+  if (options.dryRun !== true) {
+    await checkInstallPrerequisites(plan, target, program, mountsDisk, signal);
+    if (secretFile !== undefined && !derivesSecret) await checkTunnelSecret(secretFile);
+  }
   const dataDirectory = dataDirectoryOf(plan, options);
   if (hasData) await checkExistingData(workloadPlan, dataDirectory);
   const desired = desiredInstall({
@@ -171,7 +179,7 @@ async function install(
     await checkSiteSoftware(software, { ...services, progress: print }, signal);
   }
   const description = `${target.kind === "region" ? "the gateway of" : target.kind} ${target.name} of ${plan.name}`;
-  if (changes.length === 0 && newToken === null)
+  if (changes.length === 0 && newToken === null && !derivesSecret)
     print(`This machine is ${description}; nothing needs to change.`);
   else {
     print(
@@ -180,6 +188,7 @@ async function install(
     for (const change of changes) print(`  ${describeInstallChange(change)}`);
     if (newToken !== null)
       print(`  ${createsToken ? "create" : "store"} the join token in ${CERTIFICATES_DIRECTORY}`);
+    if (derivesSecret) print(`  write ${secretFile}, derived from the join token`);
   }
   print(describeFirewallPorts(plan, target));
   if (options.dryRun === true) {
@@ -190,6 +199,7 @@ async function install(
   // The token is stored first, so that an interrupted run never leaves a plan that requires a token without one.
   await storeJoinToken(CERTIFICATES_DIRECTORY, newToken, desired.account);
   if (createsToken) print(describeCreatedToken(CERTIFICATES_DIRECTORY));
+  if (derivesSecret) await ensureTunnelSecret(secretFile, `${tunnelSecret}\n`);
   if (changes.length > 0) {
     await saveInstallRecord(nextInstallRecord(desired, changes, machine.record));
     await applyChanges(changes, machine.services !== null);

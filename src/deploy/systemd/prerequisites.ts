@@ -12,7 +12,7 @@ import {
 import type { DesiredInstall } from "./desired-state.ts";
 import { serviceTools } from "./systemctl.ts";
 import { type InstallTarget, tunnelMemberName } from "./layout.ts";
-import { checkTunnelSecret, checkWireGuard, otherEndpointMessage } from "./tunnel.ts";
+import { checkWireGuard, otherEndpointMessage } from "./tunnel.ts";
 import { closedParentDirectory, firstInaccessibleComponent } from "./machine.ts";
 import type { ServiceCommand } from "./units.ts";
 import { strategyOf } from "../../strategies/table.ts";
@@ -98,10 +98,7 @@ export async function checkInstallPrerequisites(
   if (!hasWorkload(plan)) return;
   const storageObstacle = mountsDisk ? await strategyOf(plan).hostRequirements.storageObstacle() : null;
   if (storageObstacle !== null) throw new OutlastError(storageObstacle.failure, 3);
-  if (hasEastWest(plan)) {
-    await checkTunnelSecret(plan.eastWest.secretFile);
-    await checkWireGuard();
-  }
+  if (hasEastWest(plan)) await checkWireGuard();
 }
 
 /** Throws FOLDER_CLOSED (exit 4), typically for a parent directory that was created with umask 077. */

@@ -24,6 +24,8 @@ export interface GatewayToken {
   readonly kind: "gateway";
   readonly workload: string;
   readonly pems: CertificatePems;
+  /** Present if the plan has a tunnel. */
+  readonly tunnelSecret?: string | undefined;
 }
 
 export type JoinToken = SiteToken | GatewayToken;
@@ -35,7 +37,11 @@ const checksumOf = (body: string): string => createHash("sha256").update(body).d
 /** Returns the content of a token's file. */
 export function formatJoinToken(token: JoinToken): string {
   const payload =
-    token.kind === "site" ? token.secret : Buffer.from(JSON.stringify(token.pems)).toString("base64url");
+    token.kind === "site"
+      ? token.secret
+      : Buffer.from(JSON.stringify({ ...token.pems, tunnelSecret: token.tunnelSecret })).toString(
+          "base64url",
+        );
   const body = `outlast1.${token.kind}.${token.workload}.${payload}`;
   return `${body}.${checksumOf(body)}\n`;
 }
@@ -63,9 +69,9 @@ export function parseJoinToken(text: string, workload: string | null, where: str
       where,
       next,
     );
-  return kind === "site"
-    ? { kind, workload: owner, secret: payload }
-    : { kind: "gateway", workload: owner, pems: JSON.parse(Buffer.from(payload, "base64url").toString()) };
+  if (kind === "site") return { kind, workload: owner, secret: payload };
+  const { tunnelSecret, ...pems } = JSON.parse(Buffer.from(payload, "base64url").toString());
+  return { kind: "gateway", workload: owner, pems, tunnelSecret };
 }
 
 /** Returns null if the certificates directory has no token. A null `workload` accepts any. Throws OutlastError (exit 2). */
@@ -78,6 +84,10 @@ export async function readJoinToken(directory: string, workload: string | null):
 /** Returns 256 bits, from which neither the token nor the secret of another purpose can be computed (RFC 5869). */
 export const deriveSecret = ({ secret }: SiteToken, purpose: string): Buffer =>
   Buffer.from(hkdfSync("sha256", secret, "outlast", purpose, 32));
+
+/** The secret of a tunnel that was given none, as a line of its secret file. */
+export const tunnelSecretOf = (token: JoinToken): string | undefined =>
+  token.kind === "site" ? deriveSecret(token, "tunnel").toString("base64") : token.tunnelSecret;
 
 let ownToken: SiteToken | null = null;
 

@@ -60,11 +60,12 @@ export async function issueFromToken(
 export async function gatewayToken(
   token: SiteToken,
   gateway: CertificateHolder,
+  tunnelSecret?: string,
 ): Promise<{ readonly text: string; readonly certificate: string }> {
   const { issueCertificate } = await import("./issue.ts");
   const authority = await tokenAuthority(token);
   const issued = await issueCertificate(gateway, token.workload, authority, CENTURY);
   const pems = { ...issued, authority: authority.certificate };
-  const text = formatJoinToken({ kind: "gateway", workload: token.workload, pems });
+  const text = formatJoinToken({ kind: "gateway", workload: token.workload, pems, tunnelSecret });
   return { text, certificate: issued.certificate };
 }

@@ -9,7 +9,7 @@ import { readCa, recordIssuedCertificate, writeCa } from "./ca-directory.ts";
 import { CRL_FILES, hasCertificateFiles, OWNER_ONLY_DIRECTORY } from "./certificate-directory.ts";
 import type { CertificateDirectories } from "./distribute-trust.ts";
 import { certificateHolders } from "./holders.ts";
-import { formatJoinToken, JOIN_TOKEN_FILE, readJoinToken } from "./join-token.ts";
+import { formatJoinToken, JOIN_TOKEN_FILE, readJoinToken, tunnelSecretOf } from "./join-token.ts";
 import { holderOf } from "./load-identity.ts";
 import { gatewayToken, tokenAuthority } from "./token-certificates.ts";
 
@@ -66,7 +66,8 @@ export async function tokenForMachine(
       `run this command at one of the sites of ${plan.name}; if none has a token yet, add --create`,
     );
   if (region === undefined) return formatJoinToken(token);
-  const { text, certificate } = await gatewayToken(token, holderOf(plan, { region }));
+  const tunnelSecret = plan.eastWest === undefined ? undefined : tunnelSecretOf(token);
+  const { text, certificate } = await gatewayToken(token, holderOf(plan, { region }), tunnelSecret);
   await recordIssuedCertificate(caDirectory, certificate); // So that it can be revoked by name.
   return text;
 }

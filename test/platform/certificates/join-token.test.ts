@@ -8,9 +8,14 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { connect, createServer } from "node:tls";
 import fc from "fast-check";
+import { parseTunnelSecrets } from "../../../src/network/east-west/secret.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { certificateHolders } from "../../../src/platform/certificates/holders.ts";
-import { newJoinToken, parseJoinToken } from "../../../src/platform/certificates/join-token.ts";
+import {
+  newJoinToken,
+  parseJoinToken,
+  tunnelSecretOf,
+} from "../../../src/platform/certificates/join-token.ts";
 import { readCredentials } from "../../../src/platform/certificates/read-credentials.ts";
 import type { TlsIdentity } from "../../../src/platform/certificates/tls-identity.ts";
 import { STORE_ACCESS_NAME } from "../../../src/platform/certificates/token-certificates.ts";
@@ -133,4 +138,19 @@ test("a gateway's token reaches the sites, but cannot issue, name the store or s
     tokenForMachine({ ...directories, directory: await machine(gatewayText) }, undefined),
     /only a gateway's token/,
   );
+});
+
+test("a gateway's token carries the sites' tunnel secret only if the plan has a tunnel", async () => {
+  const { eastWest } = await loadPlan("examples/east-west.yaml");
+  assert.ok(eastWest !== undefined);
+  const directories = { directory: await machine(text), caDirectory: join(root, "tunnel-ca") };
+  const secretIn = (token: string) => tunnelSecretOf(parseJoinToken(token, plan.name, "test"));
+  const secret = secretIn(text) ?? "";
+  assert.ok(Array.isArray(parseTunnelSecrets(secret)));
+  assert.notEqual(secretIn(newJoinToken(plan.name)), secret);
+  assert.equal(
+    secretIn(await tokenForMachine({ ...directories, plan: { ...plan, eastWest } }, region)),
+    secret,
+  );
+  assert.equal(secretIn(await tokenForMachine({ ...directories, plan }, region)), undefined);
 });

@@ -11,11 +11,14 @@ import {
 import { newTunnelSecret, readTunnelSecrets } from "../secret.ts";
 
 /** Throws TUNNEL_SECRET_INVALID if an existing file is unusable, and EAST_WEST_SECRET_NOT_WRITTEN. */
-export async function ensureTunnelSecret(path: string): Promise<"created" | "kept"> {
+export async function ensureTunnelSecret(
+  path: string,
+  text: string = newTunnelSecret(),
+): Promise<"created" | "kept"> {
   try {
     if ((await fileSize(path)) === null) {
       await makeDirectory(dirname(path));
-      await writeFileAtomic(path, newTunnelSecret(), OWNER_ONLY);
+      await writeFileAtomic(path, text, OWNER_ONLY);
       return "created";
     }
   } catch (cause) {

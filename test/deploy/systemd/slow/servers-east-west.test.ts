@@ -70,8 +70,30 @@ async function servers({ network }: ServerLab): Promise<void> {
   }
 }
 
+async function withJoinToken({ network }: ServerLab): Promise<void> {
+  await using page = await startManualPageSession(network, ADDRESSES);
+  const plan = readFileSync("examples/east-west.yaml", "utf8").replace(
+    "  workload:\n",
+    "  workload:\n    databases: ledger\n",
+  );
+  for (const name of SITES) await page.type(name, `cat >plan.yaml <<'END'\n${plan}END`);
+  await Promise.all(
+    SITES.map((name) => page.type(name, `apt-get install --yes ./outlast_*.deb && nft '${FIREWALL}'`)),
+  );
+  assert.match(
+    await page.type("paris", "outlast install --site paris -f plan.yaml"),
+    /derived from the join token/,
+  );
+  for (const name of SITES.slice(1))
+    await page.type(name, `outlast install --site ${name} -f plan.yaml --join join-token`);
+  assert.match(await page.type("london", "outlast status -f plan.yaml"), /paris: primary/);
+}
+
 await testOnServers(
   import.meta.url,
   { packages: ["wireguard-tools", "wireguard-go"] },
-  { "sites and a workstation with a tunnel: installed, rotated, restarted, uninstalled": servers },
+  {
+    "sites and a workstation with a tunnel: installed, rotated, restarted, uninstalled": servers,
+    "sites that have only the join token share a tunnel": withJoinToken,
+  },
 );
