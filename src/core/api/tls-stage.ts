@@ -15,6 +15,9 @@ export type TlsStage = (typeof TLS_STAGES)[number];
 export const isStageBefore = (a: TlsStage, b: TlsStage): boolean =>
   TLS_STAGES.indexOf(a) < TLS_STAGES.indexOf(b);
 
+/** How long the command waits for one site to complete a stage. */
+export const SECURING_STEP_MS = 120_000;
+
 /** Agents and balancers serve it at the same path. */
 export const TLS_STAGE_PATH = "/v1/tls";
 
@@ -26,7 +29,6 @@ export const securingRequestSchema = tlsStageSchema.partial();
 export const securingProgressSchema = tlsStageSchema.extend({
   /** Why the site is not in working order at this stage, or null if it is. */
   obstacle: z.string().nullable(),
-  /** Whether the site's store member has no vote. */
-  isLearner: z.boolean().optional(),
+  isPrimary: z.boolean().optional(),
 });
 export type SecuringProgress = z.infer<typeof securingProgressSchema>;

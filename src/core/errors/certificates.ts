@@ -151,9 +151,9 @@ export const CERTIFICATE_ERRORS = {
   SECURE_UNSUPPORTED: {
     exitCodes: [4],
     meaning:
-      "The workload cannot change to TLS while it runs: it is distributed, or it uses MariaDB with user databases, the sample ledger with a password, or user databases on a volume. Nothing was changed.",
+      "The workload cannot change to TLS while it runs: it is etcd with a cold site, the sample ledger with a password, user databases on a volume, or an engine without TLS. Nothing was changed.",
     remedy:
-      "Run 'outlast certificates adopt', stop all agents, set spec.certificates to required, and start the agents and balancers again.",
+      "Run 'outlast certificates adopt', stop all agents, set spec.certificates to required, and start the agents and balancers again. For an engine without TLS, use the tunnel or set spec.certificates to none.",
   },
   SECURE_INCOMPLETE: {
     exitCodes: [1],

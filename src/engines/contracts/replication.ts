@@ -93,6 +93,8 @@ export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
    * the last primary name that site's paths and certificate.
    */
   readonly prepareStart?: () => Promise<Outcome<unknown>>;
+  /** Present if the member changes its TLS settings and its password only on request. */
+  readonly securing?: MemberSecuring;
   /** Present if the engine can drain a running primary before a switchover. */
   readonly drain?: EngineDrain;
   /**
@@ -117,6 +119,21 @@ export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
     servedEpoch: number | null,
     signal: AbortSignal,
   ) => Promise<Outcome<ActionProof>>;
+}
+
+export interface MemberSecuring {
+  /** Makes the running member accept `password` besides that in its `passwordFile`. Idempotent. */
+  acceptPassword(password: string, signal: AbortSignal): Promise<Outcome<unknown>>;
+  /** Returns what the site's TLS stage still calls for, or null if the member is in line with it. Changes nothing. */
+  nextStep(signal: AbortSignal): Promise<SecuringStep | null>;
+}
+
+export interface SecuringStep {
+  readonly obstacle: string;
+  /** Absent if only time or an operator can remove the obstacle. */
+  readonly perform?: () => Promise<Outcome<unknown>>;
+  /** The member must restart after `perform`. */
+  readonly needsRestart?: true;
 }
 
 /** Limits, such as max_connections, by setting name. */

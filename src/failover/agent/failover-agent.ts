@@ -23,6 +23,8 @@ import { newProblemBoard, type ProblemBoard } from "./readiness/problem-board.ts
 import { startReadinessChecks } from "./readiness/readiness.ts";
 import { startAgentServer } from "./api/server.ts";
 import { siteSecuring } from "./securing.ts";
+import { engineSecuring } from "./member/securing.ts";
+import { storeForSecuring } from "./store/local-member.ts";
 import { startStoreServices } from "./store/services.ts";
 import { startFailoverHistoryRecorder } from "./store/history.ts";
 import { switchOverOnStop } from "./workflow/switchover-on-stop.ts";
@@ -234,10 +236,16 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
       drills: options.drills,
       securing: siteSecuring({
         ...options,
-        ...resources,
         self: plan.self,
         voters: plan.voters,
-        engine: readiness.securing,
+        etcd: storeForSecuring(storeMember, dataDirectory),
+        engine: engineSecuring({
+          ...context,
+          fullPlan: options.plan,
+          engine,
+          readiness,
+          workflows: workflows.handlers,
+        }),
       }),
       workflows: { ...workflows.handlers, rebuildStore: store.rebuildStore },
     }),

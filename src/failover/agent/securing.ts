@@ -1,11 +1,11 @@
 // Moves this site through the TLS stages at the request of 'outlast secure' (ADR 89). Every step can be repeated. The
-// agent and the database keep running; only the store member restarts, because etcd cannot change its listeners.
+// agent keeps running. The site's etcd member restarts, because etcd cannot change its listeners.
 import { join } from "node:path";
 import { isStageBefore, type SecuringProgress, TLS_STAGES, type TlsStage } from "../../core/api/tls-stage.ts";
 import { orThrow } from "../../core/outcome.ts";
-import { PORTS } from "../../core/plan/plan.ts";
 import { useTlsPeerUrl } from "../../engines/etcd/cluster/enable-tls.ts";
 import { etcdListenArguments } from "../../engines/etcd/launch.ts";
+import type { EtcdPorts } from "../../engines/etcd/ports.ts";
 import { sharedAgentToken } from "../../platform/certificates/join-token.ts";
 import { recordStage } from "../../platform/certificates/stage-file.ts";
 import { setTlsStage, tlsStage } from "../../platform/certificates/tls-identity.ts";
@@ -14,13 +14,20 @@ import { OWNER_ONLY, readText, writeFileAtomic } from "../../platform/runtime/fi
 import type { Log } from "../../platform/runtime/log.ts";
 import { serialQueue } from "../../platform/runtime/serial-queue.ts";
 import { MEMBER_STOP_GRACE_MS, memberProcess } from "./member/process.ts";
-import type { StoreClient } from "./store/client.ts";
-import { replaceExposedPassword } from "./store/engine-password.ts";
-import { storeDirectory, type StoreMember } from "./store/local-member.ts";
+import type { ConsensusMember } from "./member/consensus-member.ts";
 
 interface Voter {
   readonly name: string;
   readonly address: string;
+}
+
+export interface EngineSecuring {
+  readonly isSupported: boolean;
+  isPrimary(): boolean;
+  /** Runs before the site enters `stage`. Throws if it fails. */
+  prepare(stage: TlsStage, signal: AbortSignal): Promise<void>;
+  /** Why the database is not in working order at the site's stage. With `mayChange`, also takes the next step against that. */
+  obstacle(mayChange: boolean, signal: AbortSignal): Promise<string | null>;
 }
 
 export interface SecuringOptions {
@@ -28,15 +35,14 @@ export interface SecuringOptions {
   readonly voters: readonly Voter[];
   readonly dataDirectory: string;
   readonly tokenFileOverride: string | null;
-  readonly storeMember: Pick<StoreMember, "status">;
-  readonly storeClient: Pick<StoreClient, "readKeys" | "swap">;
-  /** Absent at a witness. */
-  readonly engine?: {
-    /** Whether the sites share a password, and whether the engine can change it while it runs. */
-    readonly password: "none" | "replaceable" | "fixed";
-    /** `passwordRevision` is the store revision of the password that the site must be using, or 0. */
-    obstacle(passwordRevision: number, signal: AbortSignal): Promise<string | null>;
+  /** The member of the consensus store, or of a distributed etcd workload. `directory` is that of its supervisor. */
+  readonly etcd: {
+    readonly member: Pick<ConsensusMember, "status">;
+    readonly directory: string;
+    readonly ports: EtcdPorts;
   };
+  /** Absent if the site runs no database besides that member. */
+  readonly engine?: EngineSecuring;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -48,7 +54,6 @@ export interface Securing {
   advance(stage: TlsStage | undefined): Promise<SecuringProgress>;
 }
 
-const STORE_PORTS = { client: PORTS.storeClient, peer: PORTS.storePeer };
 const STEP_TIMEOUT_MS = 10_000;
 
 let replacedToken: string | null = null;
@@ -57,21 +62,15 @@ let replacedToken: string | null = null;
 export const currentAgentToken = (tokenAtStart: string): string => replacedToken ?? tokenAtStart;
 
 export function siteSecuring(options: SecuringOptions): Securing {
-  const { self, voters, dataDirectory, storeMember, storeClient, engine, clock, log } = options;
+  const { self, voters, dataDirectory, etcd, engine, clock, log } = options;
   const serially = serialQueue();
-  let passwordRevision = 0;
 
   async function hasCurrentListeners(pid: number): Promise<boolean> {
     const argv = ((await readText(`/proc/${pid}/cmdline`)) ?? "").split("\0");
-    return etcdListenArguments(self, STORE_PORTS).every((argument) => argv.includes(argument));
+    return etcdListenArguments(self, etcd.ports).every((argument) => argv.includes(argument));
   }
 
-  async function replaceSecrets(signal: AbortSignal): Promise<void> {
-    if (engine?.password === "replaceable")
-      passwordRevision = await replaceExposedPassword(
-        { storeClient, author: `${self.name}/securing` },
-        signal,
-      );
+  async function replaceAgentToken(): Promise<void> {
     const token = sharedAgentToken();
     await writeFileAtomic(
       options.tokenFileOverride ?? join(dataDirectory, "token"),
@@ -86,37 +85,39 @@ export function siteSecuring(options: SecuringOptions): Securing {
     if (TLS_STAGES.indexOf(stage) > TLS_STAGES.indexOf(current) + 1)
       throw new RangeError(`the stage ${stage} cannot follow ${current}`);
     if (isStageBefore(current, stage)) {
-      if (stage === "connect") orThrow(await useTlsPeerUrl(self, voters, STORE_PORTS, signal));
-      if (stage === "secured") await replaceSecrets(signal);
+      if (stage === "connect") orThrow(await useTlsPeerUrl(self, voters, etcd.ports, signal));
+      await engine?.prepare(stage, signal);
+      if (stage === "secured") await replaceAgentToken();
       await recordStage(dataDirectory, stage);
       setTlsStage(stage);
       log.info(`entered the TLS stage "${stage}"`);
     }
-    const { pid } = storeMember.status();
+    const { pid } = etcd.member.status();
     if (pid === null || (await hasCurrentListeners(pid))) return;
-    const store = await memberProcess({ dataDirectory: storeDirectory(dataDirectory), clock }).attach();
+    const running = await memberProcess({ dataDirectory: etcd.directory, clock }).attach();
     // The member's supervisor starts it again, with the listeners of this stage.
-    await store?.stop(MEMBER_STOP_GRACE_MS);
+    await running?.stop(MEMBER_STOP_GRACE_MS);
   }
 
-  async function obstacle(signal: AbortSignal): Promise<string | null> {
-    const { pid, because, observed } = storeMember.status();
-    if (pid === null) return `the store member is not running: ${because}`;
-    if (!(await hasCurrentListeners(pid))) return "the store member has not restarted yet";
-    if (observed.kind !== "known") return `the store member does not answer: ${observed.reason}`;
-    if (!observed.value.quorum) return "the store member has no quorum";
-    return (await engine?.obstacle(passwordRevision, signal)) ?? null;
+  async function obstacle(mayChange: boolean, signal: AbortSignal): Promise<string | null> {
+    const { pid, because, observed } = etcd.member.status();
+    if (pid === null) return `the etcd member is not running: ${because}`;
+    if (!(await hasCurrentListeners(pid))) return "the etcd member has not restarted yet";
+    if (observed.kind !== "known") return `the etcd member does not answer: ${observed.reason}`;
+    if (!observed.value.quorum) return "the etcd member has no quorum";
+    return (await engine?.obstacle(mayChange, signal)) ?? null;
   }
 
   return {
-    isSupported: engine?.password !== "fixed",
+    isSupported: engine?.isSupported ?? true,
     advance: (stage) =>
       serially(async () => {
-        const signal = AbortSignal.timeout(STEP_TIMEOUT_MS);
-        if (stage !== undefined) await enter(stage, signal);
-        const { observed } = storeMember.status();
-        const isLearner = observed.kind === "known" && observed.value.role === "learner";
-        return { stage: tlsStage(), obstacle: await obstacle(signal), isLearner };
+        if (stage !== undefined) await enter(stage, AbortSignal.timeout(STEP_TIMEOUT_MS));
+        return {
+          stage: tlsStage(),
+          obstacle: await obstacle(stage !== undefined, AbortSignal.timeout(STEP_TIMEOUT_MS)),
+          isPrimary: engine?.isPrimary() ?? false,
+        };
       }),
   };
 }

@@ -17,7 +17,7 @@ import { dataDirectoryLocked, type FailoverAgentOptions, storeVotersOf } from ".
 import { openFailoverHistoryStore } from "./store/history.ts";
 import { siteSecuring } from "./securing.ts";
 import { startStoreAccess } from "./store/access.ts";
-import { storeDirectory } from "./store/local-member.ts";
+import { storeDirectory, storeForSecuring } from "./store/local-member.ts";
 import { startStoreWatcher } from "./store/watcher.ts";
 import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
 import { readAgentToken } from "./workflow/workflows.ts";
@@ -159,7 +159,12 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       report: () => witnessReport(observations()),
       peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,
-      securing: siteSecuring({ ...options, self, voters, storeMember, storeClient }),
+      securing: siteSecuring({
+        ...options,
+        self,
+        voters,
+        etcd: storeForSecuring(storeMember, dataDirectory),
+      }),
       workflows: {
         token: await readAgentToken(options.tokenFileOverride, dataDirectory),
         begin: async () => ({

@@ -2,6 +2,7 @@
 // stages and this command keeps no state, so it can be interrupted anywhere and run again. It uses only TLS.
 import {
   isStageBefore,
+  SECURING_STEP_MS,
   type SecuringProgress,
   securingProgressSchema,
   TLS_STAGE_PATH,
@@ -31,7 +32,6 @@ export interface SecuringSession {
 const REQUEST_TIMEOUT_MS = 30_000;
 /** A process notices a new join token within a few seconds. */
 const PREFLIGHT_MS = 15_000;
-const STEP_MS = 120_000;
 const POLL_MS = 250;
 const NEEDS_TOKEN = "store the join token there with 'outlast install --join FILE'";
 
@@ -126,10 +126,10 @@ export async function secureWorkload(plan: Plan, session: SecuringSession): Prom
   const balancerChecks = (stage: TlsStage): Check[] =>
     planBalancers(plan).map((balancer) => [balancer.name, () => balancerObstacle(balancer, stage)]);
   const stageAt = ({ name }: Site): TlsStage => reports.get(name)?.stage ?? "clear";
-  const rank = ({ name }: Site): number => Number(reports.get(name)?.isLearner === true);
+  const rank = ({ name }: Site): number => Number(reports.get(name)?.isPrimary === true);
   const allSites = plan.sites.map((site) => siteCheck(site));
 
-  async function waitFor(checks: readonly Check[], timeoutMs = STEP_MS): Promise<void> {
+  async function waitFor(checks: readonly Check[], timeoutMs = SECURING_STEP_MS): Promise<void> {
     const obstacles = await waitUntilClear(checks, timeoutMs, signal);
     if (obstacles === "") return;
     const next = "remove the cause, and run 'outlast secure' again";
@@ -152,8 +152,11 @@ export async function secureWorkload(plan: Plan, session: SecuringSession): Prom
   await waitFor([...answers, ...balancerChecks("clear")], PREFLIGHT_MS);
   for (const stage of TLS_STAGES) {
     if (stage === "clear") continue;
-    // Voters go first. A learner may be removed at any time, and can rejoin only if their peer URLs have its scheme.
-    for (const site of plan.sites.toSorted((a, b) => rank(a) - rank(b))) {
+    // The primary accepts TLS last, because it may have to switch over to a site that does. After that it goes first: with two
+    // sites, the other store member is a learner, which may be removed at any time and can rejoin only if the voter has its scheme.
+    await Promise.all(allSites.map(([, refreshReport]) => refreshReport()));
+    const primaryLast = plan.sites.toSorted((a, b) => rank(a) - rank(b));
+    for (const site of stage === "accept" ? primaryLast : primaryLast.toReversed()) {
       const [, ownObstacle] = siteCheck(site);
       const isInOrder = (await ownObstacle()) === null;
       if (isStageBefore(stage, stageAt(site)) || (isInOrder && stageAt(site) === stage)) continue;

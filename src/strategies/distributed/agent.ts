@@ -23,7 +23,9 @@ import {
 import { frontendTargets, superviseFrontend } from "../../failover/agent/frontend.ts";
 import { type ClientPath, openClientPath } from "../../failover/client-path/client-path.ts";
 import { monitorLinks } from "../../failover/agent/link-monitor.ts";
-import { startConsensusMember } from "../../failover/agent/member/consensus-member.ts";
+import { type ConsensusMember, startConsensusMember } from "../../failover/agent/member/consensus-member.ts";
+import { siteSecuring } from "../../failover/agent/securing.ts";
+import { ETCD_PORTS } from "../../engines/etcd/ports.ts";
 import { closePeerConnections } from "./peer-connections.ts";
 import { waitForBacklog, fetchLacksWrites } from "./backlog-gate.ts";
 import { startAgentServer } from "../../failover/agent/api/server.ts";
@@ -43,6 +45,7 @@ export interface DistributedAgentOptions {
   readonly installed: EngineInstallation;
   /** The command line of the front-end. */
   readonly frontendArgv: readonly string[];
+  readonly tokenFileOverride: string | null;
   readonly unsafeNoFsync: boolean;
   readonly unsafeClockSkewMs?: number;
   readonly unsafeNoHints?: boolean;
@@ -79,6 +82,18 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
       ? 0
       : await closePeerConnections(peer, engine.membership.peerPort, log);
   };
+  let memberStatus: ConsensusMember["status"] = () => {
+    throw new RangeError("the agent is still starting");
+  };
+  const securing = siteSecuring({
+    dataDirectory,
+    tokenFileOverride: options.tokenFileOverride,
+    clock,
+    log,
+    self: spec,
+    voters: spec.members,
+    etcd: { member: { status: () => memberStatus() }, directory: dataDirectory, ports: ETCD_PORTS },
+  });
   stack.use(
     await startAgentServer(spec.address, {
       site,
@@ -88,6 +103,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
       peerRestarted: onPeerRestart,
       recordProbes: (...report) => receiveProbeReport(...report),
       drills: options.drills,
+      ...(engine.kind === "etcd" && { securing }),
     }),
   );
   const wasStopped = (await memberProcess(options).attach()) === null;
@@ -95,6 +111,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   // This also applies to a site without data: peers queue their writes during its clone and send them afterwards.
   const hasToCatchUp = wasStopped && engine.activeActive?.deliversBacklogLater === true;
   const member = startConsensusMember({ plan, engine, installed, spec, dataDirectory, clock, log });
+  memberStatus = member.status;
   const waitUntilCaughtUp = (signal: AbortSignal) =>
     waitForBacklog(
       {
@@ -181,9 +198,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   return stack.move();
 }
 
-const memberStatusOf = (
-  status: ReturnType<ReturnType<typeof startConsensusMember>["status"]>,
-): AgentStatus["member"] => ({
+const memberStatusOf = (status: ReturnType<ConsensusMember["status"]>): AgentStatus["member"] => ({
   ...status,
   observed:
     status.observed.kind === "unknown"

@@ -201,7 +201,8 @@ async function startSite(
   };
   const installation = options.engine ?? (await provision());
   const frontendArgs = ["ledger", "-f", options.file, "--site", options.site];
-  if (ownTlsIdentity() !== null) frontendArgs.push("--certificates", options.certificates);
+  // A front-end that starts in clear text needs the directory too, so that it can follow 'outlast secure'.
+  if (plan.certificates !== "none") frontendArgs.push("--certificates", options.certificates);
   if (usesEnginePassword(plan))
     frontendArgs.push("--password-file", enginePasswordFile(join(dataDirectory, "member")));
   if (options.unsafeStaleReads === true) frontendArgs.push("--unsafe-stale-reads");

@@ -1,32 +1,28 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: a cluster of an earlier release is upgraded and secured
 // while an application writes. 'outlast secure' is killed in the middle of every step. Prints one JSON line.
-import { copyFile, readFile } from "node:fs/promises";
+import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { dataSites, type Plan, PORTS } from "../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { newJoinToken } from "../../../src/platform/certificates/join-token.ts";
-import { readRecordedStage } from "../../../src/platform/certificates/stage-file.ts";
 import { writeJoinToken } from "../../../src/platform/certificates/token-directory.ts";
-import { outlastCommand, runCommand, startProcess } from "../../../src/platform/runtime/process.ts";
 import { printKeys, type RigAgents } from "../../support/rig/agents.ts";
 import { startClientRegion, withClientRegion } from "../../support/rig/client-region.ts";
-import { type ClientProcess, startClientProcess } from "../../support/rig/client-process.ts";
-import { type WriteAttempt, writeAtAll } from "../../support/rig/two-clients.ts";
+import { writeAtAll } from "../../support/rig/two-clients.ts";
 import { patient } from "../../support/rig/patient-plan.ts";
-import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
+import { runRigDrill } from "../../support/rig/rig-drill.ts";
 import { rigAddressOf, type RigSiteName } from "../../support/rig/sites.ts";
-import {
-  administer,
-  type ApplicationWrite,
-  createUserDatabases,
-  longestGapMs,
-  startApplication,
-  USER_DATABASES,
-  withUserDatabases,
-} from "../../support/rig/user-databases.ts";
+import { longestGapMs, withUserDatabases } from "../../support/rig/user-databases.ts";
 import { until } from "../../support/until.ts";
-import { twoReleases } from "./two-releases.ts";
+import {
+  mariadbWorkload,
+  passwordFileAt,
+  postgresqlWorkload,
+  volumeWorkload,
+  type Write,
+} from "./secured-workloads.ts";
+import { answers, clearTextPortsOf, securingRig, WITHIN_MS } from "./securing.ts";
 
 export interface SecureReport {
   readonly storeBefore: boolean;
@@ -34,7 +30,8 @@ export interface SecureReport {
   readonly statusBefore: string;
   readonly withoutToken: string;
   readonly kills: number;
-  readonly primaries: readonly string[];
+  /** While the command ran. */
+  readonly epochsOpened: number;
   readonly clearTextPorts: readonly string[];
   readonly replicationIsEncrypted: readonly boolean[];
   readonly sitesWithOldPassword: number;
@@ -47,93 +44,8 @@ export interface SecureReport {
 const [role = "", directory = "", released = "", example = "", withBalancers] = process.argv.slice(2);
 const self = fileURLToPath(import.meta.url);
 const isVolume = example === "volume";
-const releases = twoReleases(released);
-const WITHIN_MS = 120_000;
-const planFile = join(directory, "plan.yaml");
-const certificatesOf = (holder: string) => join(directory, `certificates-${holder}`);
-const cli = (...args: string[]) =>
-  outlastCommand(...args, "-f", planFile, "--certificates", certificatesOf("shared"));
-
-async function run(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await runCommand(cli(...args), { timeoutMs: 2 * WITHIN_MS });
-  return `${code} ${stdout}${stderr}`;
-}
-
-async function untilStatusPasses(): Promise<void> {
-  let last = "";
-  await until("status passes", WITHIN_MS, async () => (last = await run("status")).startsWith("0 ")).catch(
-    (cause: unknown) => {
-      throw new Error(last, { cause });
-    },
-  );
-}
-
-/** Whether the port answers a request in clear text, from the rig or from inside a site. */
-async function answers(address: string, port: number, from?: RigSiteName): Promise<boolean> {
-  const script = `fetch("http://${address}:${port}/version", { signal: AbortSignal.timeout(10000) }).then(({ status }) => process.exit(status === 400 ? 1 : 0))`;
-  const inside = from === undefined ? [] : ["ip", "netns", "exec", from];
-  return (await runCommand([...inside, process.execPath, "-e", script])).code === 0;
-}
-
-const passwordAt = (site: RigSiteName) => readFile(join(directory, site, "engine.password"), "utf8");
-
-/** Returns how often the command was killed. Once, an agent is killed with it. */
-async function secureWithKills(
-  agents: RigAgents,
-  sites: readonly RigSiteName[],
-  standby: RigSiteName,
-): Promise<number> {
-  const stages = () => Promise.all(sites.map((site) => readRecordedStage(join(directory, site))));
-  for (let kills = 0; ; kills += 1) {
-    const before = await stages();
-    const command = await startProcess(cli("secure"), { stdio: ["ignore", "ignore", "inherit"] });
-    let code: number | null | undefined;
-    void command.exited.then((exit) => (code = exit.code));
-    const hasAdvanced = async () => String(await stages()) !== String(before);
-    await until(
-      "the next step begins",
-      2 * WITHIN_MS,
-      async () => code !== undefined || (await hasAdvanced()),
-      10,
-    );
-    if (code === 0) return kills;
-    if (code !== undefined) throw new Error(`outlast secure exited with ${code}`);
-    command.process.kill("SIGKILL");
-    const after = await stages();
-    logProgress(`killed at ${String(after)}`);
-    const index = sites.indexOf(standby);
-    if (after[index] === "connect" && before[index] !== "connect")
-      await releases.replaceAgent(agents, standby, "this");
-    await command.exited;
-  }
-}
-
-type Write = Pick<ApplicationWrite, "id" | "site" | "atMs">;
-
-/** A volume runs the sample ledger, and the other plans run user databases. */
-async function startWriting(primary: RigSiteName, onWritten: (write: Write) => void): Promise<ClientProcess> {
-  if (isVolume)
-    return await startClientProcess<WriteAttempt>([process.execPath, self, "write"], (attempt) => {
-      if (attempt.outcome === "ok") onWritten({ id: attempt.key, site: attempt.site, atMs: attempt.doneMs });
-    });
-  await createUserDatabases(directory, primary);
-  return await startApplication(onWritten);
-}
-
-async function missingAt(agents: RigAgents, site: RigSiteName, writes: readonly Write[]): Promise<number> {
-  if (isVolume)
-    return (
-      await agents.missing(
-        site,
-        writes.map(({ id }) => id),
-      )
-    ).length;
-  const results = await Promise.all(
-    USER_DATABASES.map((name) => administer(directory, site, name, "TABLE notes")),
-  );
-  const ids = new Set(results.flatMap(({ rows }) => rows.map(({ id }) => String(id))));
-  return writes.filter(({ id }) => !ids.has(id)).length;
-}
+const { releases, planFile, certificatesOf, agentOptions, run, untilStatusPasses, secureWithKills } =
+  securingRig(directory, released);
 
 /** A volume's host outlives its agent, so the whole site restarts. */
 async function upgrade(agents: RigAgents, site: RigSiteName): Promise<void> {
@@ -153,11 +65,19 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
   const { primary: first } = await agents.untilHealthy(2 * WITHIN_MS);
   const primary = first === "paris" ? "frankfurt" : "paris";
   const writes: Write[] = [];
-  const application = await startWriting(first, (write) => writes.push(write));
+  const workload = isVolume
+    ? volumeWorkload(agents, [process.execPath, self, "write"])
+    : (plan.workload.engine === "mariadb" ? mariadbWorkload : postgresqlWorkload)(agents);
+  const missingAt = (site: RigSiteName, wanted: readonly Write[]) =>
+    workload.missingAt(
+      site,
+      wanted.map(({ id }) => id),
+    );
+  const application = await workload.startWriting(first, (write) => writes.push(write));
   await until("the application writes", WITHIN_MS, () => writes.length > 0);
   const isStoreOpen = async () =>
     (await Promise.all(sites.map((site) => answers(rigAddressOf(site), PORTS.storeClient)))).includes(true);
-  const [storeBefore, oldPassword] = [await isStoreOpen(), await passwordAt(first)];
+  const [storeBefore, oldPassword] = [await isStoreOpen(), await passwordFileAt(directory, first)];
 
   for (const site of sites.filter((each) => each !== first)) await upgrade(agents, site);
   await agents.moveTo(primary);
@@ -177,8 +97,11 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
   const oldToken = join(directory, "old-token");
   await copyFile(join(directory, "token"), oldToken);
   const securingFrom = writes.length;
+  const currentEpoch = async () => Number(JSON.parse((await run("status", "-o", "json")).slice(2)).epoch);
+  const epochBefore = await currentEpoch();
   const kills = await secureWithKills(agents, sites, first);
   await untilStatusPasses();
+  const epochsOpened = (await currentEpoch()) - epochBefore;
   const whileSecuring = writes.slice(securingFrom);
 
   const ports = [
@@ -187,28 +110,27 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
     PORTS.storePeer,
     ...(withBalancers === undefined ? [] : [PORTS.balancer]),
   ];
-  const clearTextPorts: string[] = [];
-  for (const site of sites)
-    for (const port of ports)
-      if (await answers(rigAddressOf(site), port, site)) clearTextPorts.push(`${site}:${port}`);
-  const senders = "SELECT ssl FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)";
-  const { rows } = isVolume ? { rows: [] } : await administer(directory, primary, "postgres", senders);
-  const passwords = await Promise.all(withData.map(passwordAt));
+  const clearTextPorts = await clearTextPortsOf(sites, ports);
+  const securedPrimary = writes.at(-1)?.site as RigSiteName;
+  const standbys = withData.filter((site) => site !== securedPrimary);
+  const replicationIsEncrypted = await workload.replicationIsEncrypted(securedPrimary, standbys);
+  const hasOldPassword = await Promise.all(withData.map((site) => workload.hasPassword(site, oldPassword)));
 
   // The secured cluster survives the loss of a site's processes, and still switches over.
-  await agents.lose(first);
-  await agents.comeBack(first);
+  const [standby = first] = standbys;
+  await agents.lose(standby);
+  await agents.comeBack(standby);
   await untilStatusPasses();
-  const oldTokenResult = await run("switchover", "--to", first, "--token-file", oldToken);
-  const switchover = await run("switchover", "--to", first);
+  const oldTokenResult = await run("switchover", "--to", standby, "--token-file", oldToken);
+  const switchover = await run("switchover", "--to", standby);
   if (!switchover.startsWith("0 ")) throw new Error(switchover);
   await untilStatusPasses();
-  await until("the application writes at the new primary", WITHIN_MS, () => writes.at(-1)?.site === first);
+  await until("the application writes at the new primary", WITHIN_MS, () => writes.at(-1)?.site === standby);
   await application.stop(0);
   await application.read;
-  const running = isVolume ? [first] : withData;
+  const running = isVolume ? [standby] : withData;
   await until("the standbys have caught up", 20_000, async () =>
-    (await Promise.all(running.map((site) => missingAt(agents, site, writes.slice(-1))))).every(
+    (await Promise.all(running.map((site) => missingAt(site, writes.slice(-1))))).every(
       (count) => count === 0,
     ),
   );
@@ -218,13 +140,13 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
     statusBefore,
     withoutToken,
     kills,
-    primaries: [...new Set(whileSecuring.map(({ site }) => site))],
+    epochsOpened,
     clearTextPorts,
-    replicationIsEncrypted: rows.map(({ ssl }) => ssl === true),
-    sitesWithOldPassword: passwords.filter((password) => password === oldPassword).length,
+    replicationIsEncrypted,
+    sitesWithOldPassword: hasOldPassword.filter(Boolean).length,
     oldToken: oldTokenResult,
     acknowledged: writes.length,
-    missing: await Promise.all(running.map((site) => missingAt(agents, site, writes))),
+    missing: await Promise.all(running.map((site) => missingAt(site, writes))),
     longestGapMs: longestGapMs(whileSecuring),
   };
 }
@@ -232,20 +154,10 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
 async function main(): Promise<void> {
   const change = ({ certificates: _unknownToTheRelease, ...plan }: Plan) => {
     const withClients = withBalancers === undefined ? plan : withClientRegion(plan);
-    return patient(isVolume ? withClients : withUserDatabases(withClients), 2);
+    return patient(example.startsWith("postgresql") ? withUserDatabases(withClients) : withClients, 2);
   };
-  const agentCommand = (...args: string[]) =>
-    releases.options.agentCommand(
-      ...args,
-      "--certificates",
-      certificatesOf(args[args.indexOf("--site") + 1] ?? ""),
-    );
   const listRole = [process.execPath, self, "list"];
-  await runRigDrill(
-    directory,
-    { ...releases.options, frontend: false, listRole, example, change, agentCommand },
-    drill,
-  );
+  await runRigDrill(directory, { ...agentOptions, frontend: false, listRole, example, change }, drill);
 }
 
 const ROLES: Readonly<Record<string, () => Promise<void>>> = {

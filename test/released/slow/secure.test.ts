@@ -1,5 +1,5 @@
 // Upgrades clusters of release 0.1.0 and moves them to TLS while an application writes, with real agents, stores,
-// balancers and PostgreSQL in network namespaces.
+// balancers and databases in network namespaces.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 import { orThrow } from "../../../src/core/outcome.ts";
@@ -8,6 +8,7 @@ import { defaultCacheDirectory } from "../../../src/platform/runtime/directories
 import { volumeMountObstacle } from "../../../src/storage/volumes/mount.ts";
 import { runRig } from "../../support/rig/run-rig.ts";
 import { earlierRelease, LAST_CLEAR_TEXT_RELEASE } from "../earlier-release.ts";
+import type { SecureEtcdReport } from "../rigs/secure-etcd-rig.ts";
 import type { SecureReport } from "../rigs/secure-rig.ts";
 
 const STEPS_PER_SITE = 4;
@@ -17,6 +18,7 @@ for (const [example, sites, standbys, ...options] of [
   ["postgresql-yours", 3, 2, "with balancers"],
   ["postgresql-witness", 3, 1],
   ["postgresql-two-sites", 2, 1],
+  ["mariadb-yours", 3, 2],
   ["volume", 3, 0],
 ] as const)
   describe(`${example} is upgraded and secured`, { skip: example === "volume" && withoutVolumes }, () => {
@@ -28,7 +30,7 @@ for (const [example, sites, standbys, ...options] of [
       const [line] = await runRig<SecureReport>(
         "test/released/rigs/secure-rig.ts",
         [released, example, ...options],
-        450_000,
+        580_000,
         undefined,
         example !== "volume", // Mounting a volume needs the host's root.
       );
@@ -45,10 +47,10 @@ for (const [example, sites, standbys, ...options] of [
       assert.match(report.withoutToken, /^4 .*SECURE_REFUSED.*has no join token/s);
     });
 
-    test("the command is killed in every step, the primary stays, and no acknowledged write is lost", (t) => {
+    test("the command is killed in every step, only MariaDB switches over, and no acknowledged write is lost", (t) => {
       t.diagnostic(`longest time without a write while securing: ${report.longestGapMs} ms`);
       assert.equal(report.kills, sites * STEPS_PER_SITE);
-      assert.equal(report.primaries.length, 1);
+      assert.equal(report.epochsOpened, example === "mariadb-yours" ? 1 : 0);
       assert.ok(report.acknowledged > 0);
       assert.deepEqual(report.missing, Array(standbys + 1).fill(0));
     });
@@ -60,3 +62,18 @@ for (const [example, sites, standbys, ...options] of [
       assert.match(report.oldToken, /^2 .*TOKEN_UNKNOWN/s);
     });
   });
+
+test("a distributed etcd is upgraded and secured, and no acknowledged write is lost", async (t) => {
+  const released = await earlierRelease(LAST_CLEAR_TEXT_RELEASE);
+  const [report] = await runRig<SecureEtcdReport>(
+    "test/released/rigs/secure-etcd-rig.ts",
+    [released],
+    580_000,
+  );
+  assert.ok(report !== undefined && report.acknowledged > 0);
+  t.diagnostic(`longest time without a write while securing: ${report.longestGapMs} ms`);
+  assert.deepEqual(
+    [report.clearTextPortsBefore, report.kills, report.clearTextPorts, report.missing],
+    [9, 3 * STEPS_PER_SITE, [], 0],
+  );
+});

@@ -33,7 +33,7 @@ export interface ClientWrite {
 }
 
 type Result = Pick<WriteAttempt, "outcome" | "code">;
-interface WritePath {
+export interface WritePath {
   readonly client: RigClientKind;
   readonly keyOf: (id: string) => string;
   send(site: RigSiteName, id: string): Promise<Result>;
@@ -68,7 +68,7 @@ function direct(): WritePath {
   };
 }
 
-function ledger(): WritePath {
+export function ledger(): WritePath {
   const base = (site: RigSiteName) => `http://${rigAddressOf(site)}:${LEDGER_PORT}`;
   return {
     client: "ledger",
@@ -147,8 +147,11 @@ async function writeBy(writePath: WritePath, perSecond: number): Promise<never> 
 }
 
 /** A client that treats every one of these sites as the primary. Prints each `WriteAttempt`. */
-export async function writeAtAll(sites: readonly RigSiteName[], perSecond: number): Promise<never> {
-  const writePath = direct();
+export async function writeAtAll(
+  sites: readonly RigSiteName[],
+  perSecond: number,
+  writePath = direct(),
+): Promise<never> {
   async function once(site: RigSiteName, key: string): Promise<void> {
     const sentMs = clock.nowMs();
     const tried: WriteAttempt = {

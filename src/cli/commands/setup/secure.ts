@@ -1,6 +1,7 @@
 // `outlast secure`: moves a running workload from clear text to TLS; docs/how-to/secure-a-running-workload.md.
 import { Command } from "commander";
 import { definiteError } from "../../../core/outcome.ts";
+import { canEncryptReplication } from "../../../engines/member-tls.ts";
 import { secureWorkload } from "../../../failover/client/secure-workload.ts";
 import { loadAddressedPlan } from "../../../plan/load.ts";
 import { readJoinToken, securingSecret } from "../../../platform/certificates/join-token.ts";
@@ -20,6 +21,14 @@ async function secure(options: CertificatesOption & { readonly file: string }): 
       "the plan asks for clear text with 'certificates: none'; nothing was changed",
       options.file,
       "remove the key from the plan on every machine, reload the agents and restart the balancers one site at a time, and run the command again",
+    );
+  if (!canEncryptReplication(plan))
+    throw definiteError(
+      "SECURE_UNSUPPORTED",
+      4,
+      `${plan.workload.engine} cannot use TLS between its members; nothing was changed`,
+      options.file,
+      "accept clear text with 'certificates: none' under spec, or move the data to a plan with the tunnel (docs/how-to/east-west.md)",
     );
   if ((await readJoinToken(options.certificates, plan.name))?.kind === "site")
     await loadTlsIdentity({ ...plan, certificates: "required" }, options, null, clock);

@@ -32,6 +32,12 @@ const tlsClauses = (certificates: MariadbCredentials["certificates"]): readonly 
         "MASTER_SSL_VERIFY_SERVER_CERT=1",
       ];
 
+export const sourceCredentialClauses = (credentials: MariadbCredentials | null): string =>
+  [
+    `MASTER_PASSWORD=${mariadbLiteral(credentials?.password ?? "")}`,
+    ...tlsClauses(credentials?.certificates ?? null),
+  ].join(", ");
+
 /** The newest GTID of each domain, as `writtenPositionOf` in ../status/replica-position.ts. */
 const WRITTEN_POSITION = [
   "SELECT COALESCE(GROUP_CONCAT(gtid), '') FROM (SELECT gtid, ROW_NUMBER() OVER (PARTITION BY SUBSTRING_INDEX(gtid, '-', 1)",
@@ -68,8 +74,7 @@ export const followStatements = (
     `CHANGE MASTER TO MASTER_HOST=${mariadbLiteral(source.address)}`,
     `MASTER_PORT=${port}`,
     `MASTER_USER=${mariadbLiteral(acknowledges ? replicaAccount(name) : catchUpAccount(name))}`,
-    `MASTER_PASSWORD=${mariadbLiteral(credentials?.password ?? "")}`,
-    ...tlsClauses(credentials?.certificates ?? null),
+    sourceCredentialClauses(credentials),
     "MASTER_USE_GTID=slave_pos",
     "MASTER_CONNECT_RETRY=1",
     "MASTER_HEARTBEAT_PERIOD=1",
@@ -99,6 +104,11 @@ export const followInitFile = (
 /** Connections to any loopback address originate from 127.0.0.1. */
 const clientHostOf = (address: string): string => (address.startsWith("127.") ? "127.0.0.1" : address);
 
+export const localAgentHosts = (listenAddress?: string): readonly string[] => [
+  "localhost",
+  ...(listenAddress === undefined ? [] : [clientHostOf(listenAddress)]),
+];
+
 export interface MariadbAccount {
   readonly user: string;
   readonly host: string;
@@ -113,7 +123,7 @@ export function managedAccounts(
   listenAddress?: string,
   credentials: MariadbCredentials | null = null,
 ): readonly MariadbAccount[] {
-  const localHosts = ["localhost", ...(listenAddress === undefined ? [] : [clientHostOf(listenAddress)])];
+  const localHosts = localAgentHosts(listenAddress);
   const credentialsFor = (isLocal: boolean) =>
     credentials === null
       ? null
@@ -155,7 +165,7 @@ export const ledgerAccounts = (
         },
       ];
 
-const nameOf = ({ user, host }: Pick<MariadbAccount, "user" | "host">): string =>
+export const accountName = ({ user, host }: Pick<MariadbAccount, "user" | "host">): string =>
   `${mariadbLiteral(user)}@${mariadbLiteral(host)}`;
 
 const credentialsClause = ({ credentials: credentialsFor }: MariadbAccount): string =>
@@ -174,16 +184,16 @@ const PRIVILEGES: Readonly<Record<MariadbAccount["role"], readonly ((name: strin
 /** Idempotent statements that create the accounts. */
 export const accountStatements = (accounts: readonly MariadbAccount[]): readonly string[] =>
   accounts.flatMap((account) => [
-    `CREATE USER IF NOT EXISTS ${nameOf(account)}${credentialsClause(account)}${account.role === "joins" ? " ACCOUNT LOCK" : ""}`,
-    ...PRIVILEGES[account.role].map((grant) => grant(nameOf(account))),
+    `CREATE USER IF NOT EXISTS ${accountName(account)}${credentialsClause(account)}${account.role === "joins" ? " ACCOUNT LOCK" : ""}`,
+    ...PRIVILEGES[account.role].map((grant) => grant(accountName(account))),
   ]);
 
 /** Updates the credentials without changing whether the account is locked. */
 export const updateCredentialsStatement = (account: MariadbAccount): string =>
-  `ALTER USER ${nameOf(account)}${credentialsClause(account)}`;
+  `ALTER USER ${accountName(account)}${credentialsClause(account)}`;
 
 export const standbyAccountOf = ({ name, address }: MemberAddress, role: "counts" | "joins"): string =>
-  nameOf({
+  accountName({
     user: role === "counts" ? replicaAccount(name) : catchUpAccount(name),
     host: clientHostOf(address),
   });

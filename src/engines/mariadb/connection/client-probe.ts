@@ -3,11 +3,10 @@
 import type { Socket } from "node:net";
 import { type ConnectionOptions, createConnection } from "mysql2";
 import { isFencedEngineAddress } from "../../../core/plan/site-address.ts";
-import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { portProbe, type PortProbeResult } from "../../../platform/protocols/tcp/port-probe.ts";
 import type { CreateClientProbe } from "../../contracts/client-probe.ts";
 import { AGENT_ACCOUNT } from "../layout.ts";
-import { readMariadbPassword } from "./credentials.ts";
+import { peerTlsIdentity, readMariadbPassword } from "./credentials.ts";
 import { sslOf } from "./pool.ts";
 
 /** A gateway has no account. A refused login, unlike an abandoned one, does not count towards max_connect_errors. */
@@ -43,7 +42,7 @@ export const mariadbClientProbe: CreateClientProbe =
     // oxlint-disable-next-line outlast/no-discarded-error -- A file that cannot be read is reported by the agent's own connections.
     const password = await readMariadbPassword(agent.passwordFile).catch(() => "");
     if (hasPassword && password === "") return { kind: "inconclusive" };
-    const identity = hasPassword && !isFencedEngineAddress(address) ? ownTlsIdentity() : null;
+    const identity = hasPassword && !isFencedEngineAddress(address) ? peerTlsIdentity() : null;
     const login = { user: AGENT_ACCOUNT, password, ...(identity === null ? {} : { ssl: sslOf(identity) }) };
     // As in pool.ts, Node checks the certificate against `_host`.
     return await portProbe((socket) => logIn(Object.assign(socket, { _host: address }), login))(

@@ -2,7 +2,11 @@
 // from the consensus store. Sites that have certificates also use mutual TLS.
 import { join } from "node:path";
 import { readText } from "../../../platform/runtime/files/files.ts";
-import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
+import {
+  hasReachedTlsStage,
+  ownTlsIdentity,
+  type TlsIdentity,
+} from "../../../platform/certificates/tls-identity.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 
@@ -28,6 +32,10 @@ export const mariadbCertificateFiles = (memberDirectory: string): MariadbCertifi
   key: join(engineOwnedDirectory(memberDirectory), "tls.key"),
 });
 
+/** The identity for connections to other sites. Before the stage "connect", their servers may not offer TLS yet. */
+export const peerTlsIdentity = (): TlsIdentity | null =>
+  hasReachedTlsStage("connect") ? ownTlsIdentity() : null;
+
 /** The credentials for a connection. Null credentials mean no password and no TLS. */
 export interface MariadbCredentials {
   readonly password: string;
@@ -47,7 +55,7 @@ export async function readMariadbCredentials({
   if (password === null) return "not known";
   return {
     password,
-    certificates: ownTlsIdentity() === null ? null : mariadbCertificateFiles(memberDirectory),
+    certificates: peerTlsIdentity() === null ? null : mariadbCertificateFiles(memberDirectory),
   };
 }
 

@@ -2,10 +2,10 @@
 // sends KILL QUERY, which would end a commit's wait and acknowledge it without a standby.
 import { createConnection, type Connection, type RowDataPacket } from "mysql2";
 import { done, type Outcome } from "../../../core/outcome.ts";
-import { type TlsIdentity, ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
+import type { TlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { type PoolLimits, startConnectionPool } from "../../shared/connection-pool.ts";
 import { failureOutcome } from "../../shared/failures.ts";
-import { readMariadbPassword } from "./credentials.ts";
+import { peerTlsIdentity, readMariadbPassword } from "./credentials.ts";
 import { classifyMariadbError, leavesConnectionUsable } from "./errors.ts";
 
 export interface MariadbPoolOptions extends PoolLimits {
@@ -50,7 +50,7 @@ export function startMariadbPool(options: MariadbPoolOptions): MariadbPool {
     growsSlowlyFrom: options.growsSlowlyFrom,
     dial: async (socket, drop) => {
       const { endpoint } = options;
-      const identity = options.presentsCertificate === true ? ownTlsIdentity() : null;
+      const identity = options.presentsCertificate === true ? peerTlsIdentity() : null;
       // The driver passes no TLS server name for an IP address, so Node checks the certificate against `_host`.
       if (identity !== null && "address" in endpoint) Object.assign(socket, { _host: endpoint.address });
       const connection = createConnection({

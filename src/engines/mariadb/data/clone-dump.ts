@@ -4,7 +4,6 @@ import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { done, orThrow, type Outcome, OutlastError } from "../../../core/outcome.ts";
-import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import type { MemberAddress } from "../../contracts/engine.ts";
@@ -17,7 +16,7 @@ import type { ColumnChecksum } from "../backup/base/column-checksums.ts";
 import { readBinlogEnd } from "../status/applied-statements.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
 import { withExactEvents } from "../backup/restore/event-time-zones.ts";
-import { readMariadbPassword } from "../connection/credentials.ts";
+import { peerTlsIdentity, readMariadbPassword } from "../connection/credentials.ts";
 import { sslOf } from "../connection/pool.ts";
 import { mariadbBinary } from "../launch.ts";
 import { AGENT_ACCOUNT, BINLOG_NAME } from "../layout.ts";
@@ -154,7 +153,7 @@ async function connectToSource(
   connections: DisposableStack,
 ): Promise<DumpSource> {
   const where = `site ${sourceMember.name}`;
-  const identity = member.passwordFile === undefined ? null : ownTlsIdentity();
+  const identity = member.passwordFile === undefined ? null : peerTlsIdentity();
   const port = member.replicationPort ?? MARIADB_PORTS.readWrite;
   const endpoint = { kind: "address", host: sourceMember.address, port } as const;
   const config: MysqlConnectionConfig = {

@@ -32,7 +32,7 @@ import { changedColumnProblems } from "../data/changed-columns.ts";
 import { bootstrapMariadb, reseedMariadb, mariadbPid } from "../data/initialise.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { mariadbDrain } from "./drain.ts";
-import { applyRelayLog, followMariadbSource } from "./follow.ts";
+import { applyRelayLog, followMariadbSource, reconnectMariadbStandby } from "./follow.ts";
 import { gtidSequenceOf } from "./gtid.ts";
 import { readCleanShutdownState, readClusterIdentity, writeClusterIdentity } from "../data/identity.ts";
 import { mariadbLayout } from "../layout.ts";
@@ -54,6 +54,7 @@ import {
 } from "./action-context.ts";
 import { restoreMariadbMember } from "../data/restore.ts";
 import { rewindMariadb } from "./rewind.ts";
+import { mariadbSecuring } from "./securing.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { startStandbyProgress } from "../status/standby-progress.ts";
 import { watchDefinitionFiles } from "../status/definition-files.ts";
@@ -125,27 +126,26 @@ export function attachReplicatedMariadb(
     amend,
     resetRepair,
   );
+  const contextFor = (signal: AbortSignal): ActionContext => ({
+    installed,
+    member,
+    connections,
+    unloggedConnections,
+    clock,
+    unlessStalled,
+    signal,
+    queryStatus: async () => {
+      const status = await queryMariadbStatus(
+        connections,
+        AbortSignal.any([signal, AbortSignal.timeout(STATUS_QUERY_TIMEOUT_MS)]),
+      );
+      return status.kind === "known" ? done(status.value) : notRespondingFailure(member.name, status.reason);
+    },
+    queryReplication: async () =>
+      mapOutcome(await observeReplication(attached, member.name, signal), (seen) => seen.replication),
+  });
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
-    const context: ActionContext = {
-      installed,
-      member,
-      connections,
-      unloggedConnections,
-      clock,
-      unlessStalled,
-      signal,
-      queryStatus: async () => {
-        const status = await queryMariadbStatus(
-          connections,
-          AbortSignal.any([signal, AbortSignal.timeout(STATUS_QUERY_TIMEOUT_MS)]),
-        );
-        return status.kind === "known"
-          ? done(status.value)
-          : notRespondingFailure(member.name, status.reason);
-      },
-      queryReplication: async () =>
-        mapOutcome(await observeReplication(attached, member.name, signal), (seen) => seen.replication),
-    };
+    const context = contextFor(signal);
     switch (action.kind) {
       case "found":
         return await bootstrapMariadb(context);
@@ -240,7 +240,12 @@ export function attachReplicatedMariadb(
     perform,
     prepareStart: () => writeReplicationSource(member, null),
     ...(member.hasUserDatabases === true
-      ? { drain: mariadbDrain(member, attached, connections, clock) }
+      ? {
+          drain: mariadbDrain(member, attached, connections, clock),
+          securing: mariadbSecuring(contextFor, (context) =>
+            orphanedAlters.exclusively(context.signal, () => reconnectMariadbStandby(context)),
+          ),
+        }
       : {}),
     [Symbol.asyncDispose]: async () => {
       await definitionWatcher?.[Symbol.asyncDispose]();

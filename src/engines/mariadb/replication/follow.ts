@@ -74,10 +74,23 @@ export async function followMariadbSource(
       describeMemberData(member),
       "stop the member first; it restarts as a standby",
     );
+  if (source !== null && streamingAddress(before.value) === source.address)
+    return await currentProof(context, what);
   const result =
     source === null ? await seal(context, before.value) : await switchSource(context, source, before.value);
   if (result.kind !== "done") return result;
   return await currentProof(context, `${what}${result.value}`);
+}
+
+const streamingAddress = ({ slave }: MariadbStatus): string | null =>
+  slave?.Slave_IO_Running === "Yes" ? slave.Master_Host : null;
+
+/** Connects to the same source again, with the current credentials. A standby that does not stream, such as a sealed one, is left alone. */
+export async function reconnectMariadbStandby(context: ActionContext): Promise<Outcome<unknown>> {
+  const before = await context.queryStatus();
+  if (before.kind !== "done") return before;
+  const source = context.member.members.find(({ address }) => address === streamingAddress(before.value));
+  return source === undefined ? done(undefined) : await switchSource(context, source, before.value);
 }
 
 /** Stops receiving. The standby still applies what it has received. */
@@ -105,8 +118,6 @@ async function switchSource(
   before: MariadbStatus,
 ): Promise<Outcome<string>> {
   const { member } = context;
-  if (before.slave?.Slave_IO_Running === "Yes" && before.slave.Master_Host === source.address)
-    return done("");
   const applied = await applyRelayLog(context, before);
   if (applied.kind !== "done") return applied;
   const sourceGtids =

@@ -3,6 +3,7 @@
 // primary (handover.ts).
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import type { MemberObservation } from "../../contracts/engine.ts";
@@ -161,8 +162,10 @@ FROM mysql.global_priv`;
     );
   };
   const missing = accounts.filter((account) => rowOf(account) === undefined);
+  // While 'outlast secure' runs, the sites differ on purpose (securing.ts), and a repair would replicate to all of them.
+  const isSecuring = hasReachedTlsStage("accept") && !hasReachedTlsStage("secured");
   const outdated = accounts.filter(
-    (account) => rowOf(account) !== undefined && !hasCorrectCredentials(account),
+    (account) => !isSecuring && rowOf(account) !== undefined && !hasCorrectCredentials(account),
   );
   const repaired = await runStatements(
     connections,

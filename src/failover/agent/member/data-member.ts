@@ -41,6 +41,7 @@ export interface DataMember extends AsyncDisposable {
   readonly drain: EngineDrain | null;
   /** Absent if a switchover need not wait for the engine's shutdown. */
   readonly handOver?: TrackedHandover | undefined;
+  readonly securing?: ReplicatedMember["securing"] | undefined;
   /** Identifies the current engine process, or returns null if none is running. */
   process(): string | null;
   pid(): number | null;
@@ -182,6 +183,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       return { ...outcome, failure: { ...outcome.failure, what } };
     },
     drain: replicatedMember.drain ?? null,
+    securing: replicatedMember.securing,
     handOver: replicatedMember.handOver && trackedHandover(replicatedMember.handOver),
     ...(replicatedMember.raiseLimits === undefined ? {} : { raiseLimits: replicatedMember.raiseLimits }),
     ...(replicatedMember.removeLeftovers === undefined

@@ -6,7 +6,6 @@ import { type FailoverAgentOptions, requireReplication } from "../loop/options.t
 import { servedEpoch } from "../member/commit-probe.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { unreviewedRestoreProblems, unreviewedWriteProblems } from "../standby/unreviewed-writes.ts";
-import type { SecuringOptions } from "../securing.ts";
 import { syncEnginePassword } from "../store/engine-password.ts";
 import { certificateProblems } from "./certificate.ts";
 import { newDatabaseCheck } from "./databases.ts";
@@ -33,8 +32,6 @@ export interface ReadinessChecks {
   passwordRevision(): number | null;
   /** Opens this site's databases now, and returns their problems. */
   recheckDatabases(signal: AbortSignal): Promise<readonly SiteProblem[]>;
-  /** For 'outlast secure' (../securing.ts). */
-  readonly securing: NonNullable<SecuringOptions["engine"]>;
   run(): Promise<unknown>;
 }
 
@@ -149,39 +146,14 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     const run: ReadinessCheck["run"] = async (signal) => (await check.run(signal))?.filter(applies) ?? null;
     return recurringCheck({ ...check, run, intervalMs: INTERVAL_MS }, context);
   });
-  /** A running ledger does not change its TLS settings. One of release 0.1.0 has none, because it has no password. */
-  const isLedgerWithStandbys = standbyChecks !== undefined && spec.hasUserDatabases !== true;
 
   function verifiedAtMs(): number | null {
     const times = recurringChecks.map((check) => check.verifiedAtMs());
     return times.includes(null) ? null : Math.min(...times.map(Number));
   }
 
-  async function securingObstacle(newPasswordRevision: number, signal: AbortSignal): Promise<string | null> {
-    const { view } = context.decisions.state();
-    if (view?.epoch?.value.phase !== "opened") return "no site is the primary";
-    if (view.runningWorkflow !== undefined) return "a workflow is running";
-    if (newPasswordRevision > 0 && ((passwordRevision ?? 0) < newPasswordRevision || verifiedAtMs() === null))
-      return "the site has not tried the new password yet";
-    const failedLogin = context.problems
-      .all()
-      .find(({ code, peer }) => code === "PEER_LOGIN_FAILS" || peer?.part === "engine");
-    if (failedLogin !== undefined) return failedLogin.cause;
-    if (!plan.hasStandbys && view.epoch.value.primary !== site) return null;
-    return (await replication.securingObstacle?.(spec, signal)) ?? null;
-  }
-
   return {
     verifiedAtMs,
-    securing: {
-      password:
-        spec.passwordFile === undefined
-          ? "none"
-          : replication.rotatesPassword === true && !isLedgerWithStandbys
-            ? "replaceable"
-            : "fixed",
-      obstacle: securingObstacle,
-    },
     passwordRevision: () => passwordRevision,
     outage: () => engineCheck?.outage() ?? null,
     recheckDatabases: async (signal) => (await checks?.databases?.examineAll(signal)) ?? [],

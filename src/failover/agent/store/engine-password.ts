@@ -11,6 +11,7 @@ import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/fi
 import { newId, newToken } from "../../../platform/runtime/random.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient } from "./client.ts";
 
 const KEY = "engine/password";
@@ -72,15 +73,26 @@ export async function fetchEnginePassword(options: EnginePasswordOptions): Promi
     if (password === null) await coalescedSleep(clock, POLL_MS, signal);
     else await writeFileAtomic(file, formatFile(password), OWNER_ONLY);
   }
-  if (!signal.aborted) await writePasswordFile(options);
+  if (!signal.aborted) await giveToEngine(options);
 }
 
-async function writePasswordFile({
+async function giveToEngine({
   file,
   dataDirectory,
 }: Pick<EnginePasswordOptions, "file" | "dataDirectory">): Promise<void> {
   const owner = await foreignOwner(engineOwnedDirectory(dataDirectory));
   if (owner !== null) await chown(file, owner.uid, owner.gid);
+}
+
+export async function writeEnginePassword(
+  options: Pick<EnginePasswordOptions, "file" | "dataDirectory" | "formatFile">,
+  password: string,
+): Promise<void> {
+  const { file, formatFile } = options;
+  const text = formatFile(password);
+  if ((await readText(file)) !== text) await writeFileAtomic(file, text, OWNER_ONLY);
+  await chmod(file, OWNER_ONLY);
+  await giveToEngine(options);
 }
 
 /**
@@ -92,15 +104,11 @@ export async function syncEnginePassword(
   options: Pick<EnginePasswordOptions, "file" | "dataDirectory" | "formatFile" | "storeClient">,
   signal: AbortSignal,
 ): Promise<number | null> {
-  const { file, formatFile, storeClient } = options;
-  const readOutcome = await storeClient.readKeys({ keys: [KEY] }, signal);
+  const readOutcome = await options.storeClient.readKeys({ keys: [KEY] }, signal);
   const entry =
     readOutcome.kind === "done" ? readOutcome.value.entries.find(({ key }) => key === KEY) : undefined;
   if (entry === undefined) return null;
-  const text = formatFile(passwordOf(entry.value));
-  if ((await readText(file)) !== text) await writeFileAtomic(file, text, OWNER_ONLY);
-  await chmod(file, OWNER_ONLY);
-  await writePasswordFile(options);
+  await writeEnginePassword(options, passwordOf(entry.value));
   return entry.revision;
 }
 
@@ -108,15 +116,33 @@ export async function syncEnginePassword(
 export async function rotateEnginePassword(
   { storeClient, author }: Pick<EnginePasswordOptions, "storeClient" | "author">,
   signal: AbortSignal,
+  value: string = newStoredValue(),
 ): Promise<number | null> {
   const swapOutcome = await storeClient.swap(
     author,
     newId(),
-    { compare: [], write: [{ key: KEY, value: newStoredValue() }] },
+    { compare: [], write: [{ key: KEY, value }] },
     signal,
   );
   return swapOutcome.kind === "swapped" ? swapOutcome.revision : null;
 }
+
+/** The nonce that replaces an exposed password is fixed, so that the sites know the new password before the store has it. */
+const firstNonce = (): string => `${NONCE_PREFIX}${tokenFingerprint()}:secured`;
+
+async function readNonce(
+  storeClient: EnginePasswordOptions["storeClient"],
+  signal: AbortSignal,
+): Promise<StoreEntry | undefined> {
+  const { entries } = orThrow(await storeClient.readKeys({ keys: [KEY] }, signal));
+  return entries.find(({ key, value }) => key === KEY && value.startsWith(NONCE_PREFIX));
+}
+
+/** Returns the password that applies after `replaceExposedPassword`. Throws if the store does not answer. */
+export const readNextPassword = async (
+  storeClient: EnginePasswordOptions["storeClient"],
+  signal: AbortSignal,
+): Promise<string> => passwordOf((await readNonce(storeClient, signal))?.value ?? firstNonce());
 
 /**
  * Replaces a password that the store holds in plain text by a nonce, and returns the nonce's revision. Throws if the store
@@ -126,10 +152,9 @@ export async function replaceExposedPassword(
   options: Pick<EnginePasswordOptions, "storeClient" | "author">,
   signal: AbortSignal,
 ): Promise<number> {
-  const { entries } = orThrow(await options.storeClient.readKeys({ keys: [KEY] }, signal));
-  const entry = entries.find(({ key }) => key === KEY);
-  if (entry?.value.startsWith(NONCE_PREFIX) === true) return entry.revision;
-  const revision = await rotateEnginePassword(options, signal);
+  const revision =
+    (await readNonce(options.storeClient, signal))?.revision ??
+    (await rotateEnginePassword(options, signal, firstNonce()));
   if (revision === null) throw new Error("the consensus store has not confirmed the new password");
   return revision;
 }

@@ -2,7 +2,7 @@
 // of any distributed cluster (member/consensus-member.ts).
 import { join } from "node:path";
 import { leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
-import { type Plan, longestRoundTripMs } from "../../../core/plan/plan.ts";
+import { type Plan, longestRoundTripMs, PORTS } from "../../../core/plan/plan.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Engine, EngineInstallation, MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -17,6 +17,7 @@ import {
 } from "../member/consensus-member.ts";
 import { reclaimSpace } from "../member/space-reclaim.ts";
 import { fetchPeerData } from "../loop/peer-status.ts";
+import type { SecuringOptions } from "../securing.ts";
 import { newProblemBoard } from "../readiness/problem-board.ts";
 import { storeContactTracker } from "../../status/store-contact.ts";
 
@@ -54,6 +55,15 @@ const isSteadyState = (view: ClusterView | null): boolean =>
 export const storeDirectory = (dataDirectory: string): string => join(dataDirectory, "store");
 export const storeMemberDirectory = (dataDirectory: string): string =>
   join(storeDirectory(dataDirectory), "member");
+
+export const storeForSecuring = (
+  member: ConsensusMember,
+  dataDirectory: string,
+): SecuringOptions["etcd"] => ({
+  member,
+  directory: storeDirectory(dataDirectory),
+  ports: { client: PORTS.storeClient, peer: PORTS.storePeer },
+});
 
 export async function startStoreMember(options: StoreMemberOptions): Promise<StoreMember> {
   const { plan, engine, installed, site, members, clock, log } = options;
