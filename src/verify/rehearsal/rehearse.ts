@@ -12,7 +12,7 @@ import { newBackupId } from "../../engines/backup/backup-id.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
-import { systemUserName } from "../../platform/runtime/user-name.ts";
+import { systemUserName } from "../../platform/linux/user-name.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
