@@ -72,9 +72,16 @@ function workloadHealth(workload: WorkloadStatus): ConditionState {
       .filter(({ severity }) => severity !== "warning")
       .map(({ code, location, cause }) => (location === null ? code : `${location}: ${cause} (${code})`)),
     ...next,
-    ...(awaitsReview ? [`recover the writes that you need, then run: kubectl outlast review ${name} --reason TEXT`] : []),
+    ...(awaitsReview
+      ? [`recover the writes that you need, then run: kubectl outlast review ${name} --reason TEXT`]
+      : []),
   ];
-  return { status, reason: awaitsReview && first?.status !== "False" ? "DataLossUnreviewed" : (first?.reason ?? "NotAsPromised"), message: message.join("; ") };
+  return {
+    status,
+    reason:
+      awaitsReview && first?.status !== "False" ? "DataLossUnreviewed" : (first?.reason ?? "NotAsPromised"),
+    message: message.join("; "),
+  };
 }
 
 /**

@@ -33,7 +33,7 @@ function planOf(site: string, repository: string): object {
       links: spec.links.slice(0, 1),
       workload: { engine: "postgresql" },
       // The slower timings of ../slower-timings.ts.
-      strategy: { ...spec.strategy, trigger: "human", tolerance: "5s", lease },
+      strategy: { ...spec.strategy, trigger: "human", whenReplicaLost: "block", tolerance: "5s", lease },
       backup: { repository },
       objectives: [{ survive: "site", rto: "15m", rpo: "0s" }],
       balancer: {
