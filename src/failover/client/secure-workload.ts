@@ -160,7 +160,11 @@ export async function secureWorkload(plan: Plan, session: SecuringSession): Prom
       const [, ownObstacle] = siteCheck(site);
       const isInOrder = (await ownObstacle()) === null;
       if (isStageBefore(stage, stageAt(site)) || (isInOrder && stageAt(site) === stage)) continue;
-      await waitFor(allSites.filter(([name]) => name !== site.name));
+      // Another site may have been interrupted within its stage, and completes it only if it is asked again.
+      const others = plan.sites.filter((each) => each !== site);
+      await waitFor(
+        others.map((each) => siteCheck(each, stageAt(each) === "clear" ? undefined : stageAt(each))),
+      );
       await waitFor([siteCheck(site, stage)]);
       print(`${site.name}: ${RESULTS[stage]}`);
     }

@@ -97,7 +97,7 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
   const oldToken = join(directory, "old-token");
   await copyFile(join(directory, "token"), oldToken);
   const securingFrom = writes.length;
-  const currentEpoch = async () => Number(JSON.parse((await run("status", "-o", "json")).slice(2)).epoch);
+  const currentEpoch = async () => Number(/"epoch": ?(\d+)/.exec(await run("status", "-o", "json"))?.[1]);
   const epochBefore = await currentEpoch();
   const kills = await secureWithKills(agents, sites, first);
   await untilStatusPasses();
