@@ -371,6 +371,10 @@ const PRODUCTS = {
           : needsDatabase(url),
       driver: async () => (await import("./mongodb/target/commit-check.ts")).mongodbCommitCheck,
     },
+    rehearse: async () => (await import("./mongodb/rehearsal/driver.ts")).mongodbRehearsalDriver,
+  },
+  sqlite: {
+    rehearse: async () => (await import("./sqlite/rehearsal/driver.ts")).sqliteRehearsalDriver,
   },
   redis: {
     schemes: ["redis", "rediss", "valkey", "valkeys"].flatMap((scheme) => [

@@ -120,7 +120,7 @@ export interface CopyServer extends Pick<TemporaryServer, "exited"> {
   /** Returns the first value of the first row, as text. Throws QUERY_REFUSED, whose cause is the server's error. */
   query(query: ValidationQuery, signal: AbortSignal): Promise<string | null>;
   /** The user's tables by database, with names that are ready for use in SQL. */
-  tables(signal: AbortSignal): Promise<ReadonlyMap<string, readonly string[]>>;
+  tables?(signal: AbortSignal): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Lists the user's tables. With `readsRows`, it counts the rows in each table itself, never in an index. Throws if one cannot be read. */
   inventory?(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
   /** Finds objects that depend on something that the backup lacks and, with `verifiesIndexes`, corrupt indexes. No problem quotes a row. */

@@ -56,6 +56,8 @@ const HOSTNAME = "rehearsal";
 /** Takes the place of root, which database servers refuse. */
 const ORDINARY_USER = { uid: 1_000, name: "rehearsal" };
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/** MongoDB's memory allocator aborts without it. */
+const CPU_LIST = "/sys/devices/system/cpu/possible";
 /** The variables with which restic, pgBackRest, GPG and the AWS tools find credentials in files. */
 const CREDENTIAL_VARIABLES = [
   "AWS_SHARED_CREDENTIALS_FILE",
@@ -66,6 +68,9 @@ const CREDENTIAL_VARIABLES = [
 ];
 
 export const dataDirectoryOf = (workspace: string, name: string): string => join(workspace, "data", name);
+
+/** The files next to a SQLite database that are part of its data, if they exist. */
+const journalsOf = (path: string): string[] => [`${path}-wal`, `${path}-journal`];
 
 export const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: SourceContext): string[] =>
   [
@@ -98,20 +103,18 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
   const shared = [
     { source: join(workspace, "data"), path: join(workspace, "data") },
     { source: join(workspace, "logs"), path: LOG_DIRECTORY },
-    ...sources.flatMap(({ spec: { name, path } }) =>
-      path === null ? [] : [{ source: dataDirectoryOf(workspace, name), path }],
+    ...sources.flatMap(({ spec: { name, path }, server }) =>
+      path === null || server !== null ? [] : [{ source: dataDirectoryOf(workspace, name), path }],
     ),
   ];
   for (const { spec: source } of sources) await makeDirectory(dataDirectoryOf(workspace, source.name), 0o700);
   await makeDirectory(join(workspace, "logs"));
   for (const [index, path] of spec.emptyDirectories.entries())
     shared.push({ source: await makeDirectory(join(workspace, "empty", String(index))), path });
-  const paths = [
-    ...spec.paths,
-    ...sources.flatMap(({ backup }) =>
-      backup.kind === "dump" ? [backup, ...backup.following].map(({ file }) => file.path) : [],
-    ),
-  ];
+  const dumpPaths = sources.flatMap(({ backup }) =>
+    backup.kind === "dump" ? [backup, ...backup.following].map(({ file }) => file.path) : [],
+  );
+  const paths = [...spec.paths, ...dumpPaths];
   const user = await userOf(spec, context);
   await using cleanup = new AsyncDisposableStack();
   const sandbox = cleanup.use(
@@ -125,6 +128,8 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
         allowed: [
           ...(await programPaths(sources.map(({ server }) => server?.installation.programs ?? {}))),
           ...paths,
+          CPU_LIST,
+          ...dumpPaths.flatMap(journalsOf),
         ],
         hidden: credentialPaths(spec, context),
         absentFiles: plan.hiddenFiles,

@@ -39,8 +39,9 @@ export async function startMongodb(
   program: "mongod" | "mongos",
   host: string,
   flags: readonly string[] = [],
+  givenPath?: string,
 ): Promise<MongodbServer> {
-  const path = await programPath(program);
+  const path = givenPath ?? (await programPath(program));
   await using stack = new AsyncDisposableStack();
   const directory = stack.adopt(await mkdtemp(join(tmpdir(), "outlast-mongodb-")), removeTree);
   const log = stack.adopt(await openProcessLog(join(directory, "log"), 1e7), (file) => file.close());

@@ -163,7 +163,8 @@ export async function searchHostData(
 ): Promise<HostData> {
   if (!mayReadHostFiles(spec) && spec.paths.length === 0) return NO_HOST_DATA;
   const covered = spec.sources.flatMap(({ path, repository: { storage } }) => [
-    ...(path === null ? [] : [path]),
+    // The live journals of a SQLite file are not read, because the copy has its own.
+    ...(path === null ? [] : ["", "-wal", "-shm", "-journal"].map((suffix) => path + suffix)),
     ...(storage.kind === "folder" ? [storage.path] : []),
   ]);
   const excluded = await realPaths([

@@ -9,7 +9,7 @@ const INSPECTED_WITHIN_MS = 24 * 3_600_000;
 
 /** For a driver without `inventory`. */
 async function countTables(server: CopyServer, signal: AbortSignal): Promise<Inventory> {
-  const names = await server.tables(signal);
+  const names = (await server.tables?.(signal)) ?? new Map<string, readonly string[]>();
   const tables: TableCount[] = [];
   for (const [database, each] of names)
     for (const table of each) {

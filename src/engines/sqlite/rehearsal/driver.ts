@@ -1,0 +1,19 @@
+import type { RehearsalDriver } from "../../backup/rehearsal-contract.ts";
+import { provisionFromHostOrConda } from "../../shared/provision-host-or-conda.ts";
+import { loadSqliteDump, recogniseSqliteDirectory, recogniseSqliteDump } from "./load-dump.ts";
+import { serveSqliteCopy } from "./serve.ts";
+
+export const sqliteRehearsalDriver: RehearsalDriver = {
+  defaultPort: 0,
+  recogniseDump: recogniseSqliteDump,
+  recogniseDirectory: recogniseSqliteDirectory,
+  provision: provisionFromHostOrConda({
+    title: "SQLite",
+    programs: ["sqlite3"],
+    versionOutputPattern: /^(3\.\d+\.\d+) /,
+    condaPackages: (series) => [series === null ? "sqlite" : `sqlite=${series}`],
+    hostPackages: "the package sqlite3 (sqlite on RPM systems)",
+  }),
+  loadDump: loadSqliteDump,
+  serve: serveSqliteCopy,
+};
