@@ -33,7 +33,10 @@ export const quoteName = (name: string): string => `"${name.replaceAll('"', '""'
 /** `setup` has statements or dot-commands that run before the standard input. */
 export const shellCommand = (copy: SqliteCopy, ...setup: readonly string[]): string[] => [
   copy.programs["sqlite3"] ?? "sqlite3",
-  ...["-init", "/dev/null", "-batch", "-bail"],
+  "-init",
+  "/dev/null",
+  "-batch",
+  "-bail",
   ...setup.flatMap((command) => ["-cmd", command]),
   databaseFile(copy),
 ];
