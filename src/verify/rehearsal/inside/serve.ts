@@ -11,7 +11,6 @@ import type {
   RehearsalDriver,
 } from "../../../engines/backup/rehearsal-contract.ts";
 import { rehearsalDriverFor } from "../../../engines/table.ts";
-import { issueCa, issueCertificate } from "../../../platform/certificates/issue.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { makeDirectory, OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
@@ -39,6 +38,8 @@ const TLS: CopyServerSpec["tls"] = {
 const CERTIFICATE_DAYS = 60;
 /** A restored server needs no recovery, and so starts within seconds. */
 const SERVER_START_MS = 600_000;
+/** Importing the certificate library blocks this process for a while, so a load starts its first program before that. */
+const CERTIFICATE_DELAY_MS = 100;
 const DUMP_LOAD_MS = 7 * 24 * 3_600_000;
 
 async function driverOf(engine: string): Promise<RehearsalDriver> {
@@ -71,6 +72,7 @@ async function writeCertificates({
   addresses,
   remoteAddresses,
 }: MethodInput<"open">): Promise<void> {
+  const { issueCa, issueCertificate } = await import("../../../platform/certificates/issue.ts");
   const validity = { from: new Date(clock.wall()), days: CERTIFICATE_DAYS };
   const authority = await issueCa("rehearsal", validity);
   const holder = {
@@ -103,11 +105,14 @@ function createHandlers(): Handlers {
   const exitSignals = new Map<string, AbortSignal>();
   let repeatedChecks: RepeatedChecks | null = null;
   let unresolvedNames: ReadonlySet<string> = new Set();
+  let certificates: Promise<void> | null = null;
+  let provideCertificates = (): Promise<void> =>
+    Promise.reject(new RangeError("the environment is not open"));
   return {
     async open(input) {
       for (const path of input.paths) await requireReadable(path);
       await writeSystemFiles(input);
-      await writeCertificates(input);
+      provideCertificates = () => (certificates ??= writeCertificates(input));
       targets.addresses.push(...input.addresses);
       unresolvedNames = await startResolver(input.names, input.forwarding);
       return null;
@@ -115,7 +120,10 @@ function createHandlers(): Handlers {
     async loadDump({ name, engine, ...task }) {
       const logDirectory = await logDirectoryOf(name);
       const driver = await driverOf(engine);
-      const loaded = await driver.loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS));
+      const [loaded] = await Promise.all([
+        driver.loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS)),
+        clock.sleep(CERTIFICATE_DELAY_MS).then(provideCertificates),
+      ]);
       return loaded ?? { additions: [] };
     },
     async verifyPages({ name, engine, ...copy }) {
@@ -123,6 +131,7 @@ function createHandlers(): Handlers {
       return null;
     },
     async startDatabase({ name, engine, ...spec }) {
+      await provideCertificates();
       const directories = {
         logDirectory: await logDirectoryOf(name),
         runtimeDirectory: await makeDirectory(join(RUNTIME_DIRECTORY, name)),
@@ -146,11 +155,15 @@ function createHandlers(): Handlers {
       return primary.uncountedLosses;
     },
     async startService(service) {
+      await provideCertificates();
       const exited = await startService(service, targets);
       if (exited !== null) exitSignals.set(service.name, exited);
       return null;
     },
-    probe: ({ probe, timeoutMs }) => runProbe(probe, targets, timeoutMs, null),
+    async probe({ probe, timeoutMs }) {
+      if (probe.kind === "command") await provideCertificates();
+      return await runProbe(probe, targets, timeoutMs, null);
+    },
     async repeatChecks({ checks, originNs }) {
       repeatedChecks = repeatChecks(checks, targets, BigInt(originNs));
       return null;
