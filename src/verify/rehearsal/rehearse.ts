@@ -24,6 +24,7 @@ import { type HostData, NO_HOST_DATA, searchHostData } from "./host-files/search
 import { type BaselineOptions, compareWithBaseline, type SaveBaseline } from "./inventory/baseline.ts";
 import { concludeRehearsal, type Observations, type RehearsalResult, withDoubts } from "./result.ts";
 import { secretMasker } from "./secrets.ts";
+import { showProgress } from "./show-progress.ts";
 import { type ResolvedSource, resolveSources, type SourceContext } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
 import {
@@ -224,7 +225,10 @@ async function run(
     hostData = await findHostData(spec, workspace, context);
     const { hiddenFiles, hiddenPaths } = hostData;
     [start, journal] = [clock.wall(), newJournal(spec, hiddenPaths, clock)];
-    const sources = await resolveSources(spec, workspace.directory, context);
+    const fetching = showProgress("finding and fetching the backups", workspace.directory, context);
+    const sources = await resolveSources(spec, workspace.directory, context).finally(
+      fetching[Symbol.asyncDispose],
+    );
     dumps = sources.flatMap(({ spec: { name }, backup }) =>
       backup.kind === "dump" ? [{ name, ...backup }] : [],
     );

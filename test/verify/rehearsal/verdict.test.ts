@@ -51,32 +51,10 @@ async function expectExit(exitCode: number, ...args: string[]) {
   return run;
 }
 
-test("without a file, a backup is compared with the last passing one of its series, until the change is accepted", async () => {
-  const first = await expectExit(0, await dump("shop-2027-01-01.dump"));
-  assert.match(first.status.limitations.join(), /^Not compared/);
-  await expectExit(0, await dump("crm-2027-01-02.dump", "-T", "jobs"));
-  const emptied = await expectExit(1, await dump("shop-2027-01-02.dump", "--exclude-table-data=jobs"));
-  assert.match(emptied.status.problems[0]?.cause ?? "", /jobs has fallen from 2 000 to 0 rows$/);
-  const [queue = ""] = /shop\.\S*jobs/.exec(emptied.json) ?? [];
-
-  // A failed run keeps neither its inventory nor its exemptions.
-  const third = await dump("shop-2027-01-03.dump", "--exclude-table-data=jobs", "-T", "notes");
-  await expectExit(1, third, "--exempt-table", queue);
-  assert.match(
-    (await expectExit(1, third)).json,
-    /fallen from 2 000 to 0 rows, the table \S*notes has vanished/,
-  );
-
-  const accepted = await expectExit(0, third, "--accept-inventory", "--exempt-table", queue);
-  assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
-  const next = await expectExit(0, await dump("shop-2027-01-04.dump", "-T", "jobs", "-T", "notes"));
-  assert.deepEqual(next.status.limitations, [`Exempt from the comparison (backup): ${queue}.`]);
-});
-
 test("flags alone give a check, a record and an audit report that identify the backup", async () => {
   const path = join(rig.root, "records");
   await mkdir(path);
-  const check = "select count(*)::int from jobs";
+  const check = "set search_path = public; select count(*)::int from jobs";
   const flags = ["--name", "shop", "--records", "records", "--check", check];
   const { status } = await expectExit(0, await dump("first.dump"), ...flags);
   assert.deepEqual(
@@ -89,10 +67,18 @@ test("flags alone give a check, a record and an audit report that identify the b
   assert.deepEqual(status.hiddenPaths, []);
 
   const [record] = (await readProofs({ kind: "folder", path }, AbortSignal.timeout(60_000))).records;
+  const bytes = await readFile(join(rig.root, "first.dump"));
+  const checksum = `sha256:${(await runCommandOk(["sha256sum", join(rig.root, "first.dump")])).stdout.slice(0, 64)}`;
+  const [backup] = record?.backups ?? [];
   assert.deepEqual(record?.runBy, { host: hostname(), user: userInfo().username });
+  assert.deepEqual(
+    [backup?.name, backup?.bytes, backup?.checksum, backup?.inventory?.rows],
+    ["first.dump", bytes.length, checksum, 2_001],
+  );
   await outlast("report", "--records", path, "--from=2025-01-01", "--to=2099-12-31", "--out=audit");
   const audit = await readFile(join(rig.root, "audit", "report.html"), "utf8");
-  assert.ok(audit.includes(`on ${hostname()}`));
+  for (const text of ["first.dump", checksum, `on ${hostname()}`, "2 001 rows in 3 tables", "jobs (2 000)"])
+    assert.ok(audit.includes(text), text);
 
   const limited = await expectExit(
     1,
@@ -108,6 +94,27 @@ test("flags alone give a check, a record and an audit report that identify the b
   await writeFile(baseline, "{");
   const unknown = await expectExit(5, "first.dump", ...flags);
   assert.equal(unknown.status.problems[0]?.code, "INVENTORY_NOT_COMPARED");
+});
+
+test("without a file, a backup is compared with the last passing one of its series, until the change is accepted", async () => {
+  const queue = "shop.public.jobs";
+  const first = await expectExit(0, await dump("shop-2026-01-01.dump"));
+  assert.match(first.status.limitations.join(), /^Not compared/);
+  await expectExit(0, await dump("crm-2026-01-02.dump", "-T", "jobs"));
+
+  // A failed run keeps neither its inventory nor its exemptions.
+  await live.sql("DELETE FROM jobs", "shop");
+  const second = await dump("shop-2026-01-02.dump", "-T", "notes");
+  await expectExit(1, second, "--exempt-table", queue);
+  assert.match(
+    (await expectExit(1, second)).json,
+    /jobs has fallen from 2 000 to 0 rows, the table shop.public.notes has vanished/,
+  );
+
+  const accepted = await expectExit(0, second, "--accept-inventory", "--exempt-table", queue);
+  assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
+  const next = await expectExit(0, await dump("shop-2026-01-03.dump", "-T", "jobs", "-T", "notes"));
+  assert.deepEqual(next.status.limitations, [`Exempt from the comparison (backup): ${queue}.`]);
 });
 
 test("a host that cannot test a backup is neither a pass nor a failure, in every format and in the status", async () => {

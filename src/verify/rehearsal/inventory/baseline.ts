@@ -11,6 +11,7 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { fileSize, makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { STANDARD_INPUT } from "../../../storage/backup/dumps/location.ts";
 import { digestOf } from "../../../storage/proof/encoding.ts";
 import { STORE_TIMEOUT_MS } from "../../../storage/proof/record.ts";
 import { readRemedy, writeRemedy } from "../../../storage/proof/remedies.ts";
@@ -70,9 +71,10 @@ function baselineFile(
   { namedBy }: BaselineOptions,
 ): string | null {
   const location = formatRepositoryLocation(spec.repository.storage);
-  if (location === "-" && namedBy === "backup") return null;
+  if (location === STANDARD_INPUT && namedBy === "backup") return null;
   const workload = backup.kind === "repository" ? backup.choice.backup.workload : spec.workload;
-  const series = namedBy === "option" ? [] : [namedBy, spec.name, withoutTimes(location), workload];
+  const selection = [workload, withoutTimes(spec.snapshotPath ?? ""), spec.fetch?.directory ?? null];
+  const series = namedBy === "option" ? [] : [namedBy, spec.name, withoutTimes(location), ...selection];
   return `${name}/${digestOf([engine, ...series]).slice(-32)}.inventory`;
 }
 
