@@ -6,6 +6,7 @@ import { failureOf } from "./probes.ts";
 import type { MethodInput, MethodOutput } from "./protocol.ts";
 
 const INSPECTED_WITHIN_MS = 24 * 3_600_000;
+const OWN_QUERY = /^the query "(.{1,300}?)" failed: /;
 
 /** For a driver without `inventory`. */
 async function countTables(server: CopyServer, signal: AbortSignal): Promise<Inventory> {
@@ -31,6 +32,9 @@ export async function inspectCopy(
   } catch (cause) {
     if (signal.aborted || (cause instanceof OutlastError && isCausedByHost(cause.failure, "recover")))
       throw cause;
-    return failureOf(cause);
+    const { reason, output } = failureOf(cause);
+    // The driver's own query names the table. The server's message after it may quote a row.
+    const query = cause instanceof OutlastError ? OWN_QUERY.exec(cause.failure.what)?.[1] : undefined;
+    return { reason: query === undefined ? reason : `${reason}: ${query}`, output };
   }
 }

@@ -2,7 +2,6 @@
 import type { BackupIdentity } from "../../../core/api/proof-record.ts";
 import { formatCount, formatLongDuration, formatPlural } from "../../../core/text/quantities.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
-import { formatBackupSize } from "../../../storage/backup/output/listing.ts";
 import { largestFirst, qualifiedName } from "../inventory/compare.ts";
 import type {
   CheckResult,
@@ -96,7 +95,7 @@ export function figuresOf({ metadata, status }: RehearsalResult): [label: string
 }
 
 export const describeIdentity = ({ name, time, bytes, checksum }: BackupIdentity): string =>
-  [name, time && formatTime(time), bytes === null ? null : formatBackupSize(bytes), checksum]
+  [name, time && formatTime(time), bytes === null ? null : formatPlural(bytes, "byte"), checksum]
     .filter(Boolean)
     .join(", ");
 
