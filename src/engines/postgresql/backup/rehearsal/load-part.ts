@@ -205,7 +205,9 @@ async function loadArchive(
 export async function loadPart(session: LoadSession, part: DumpPart): Promise<void> {
   if (part.header.format === "script") return await loadScript(session, part);
   const pgRestore = await clientProgram(session.task, "pg_restore");
+  const verified = verifyArchive(part, pgRestore, session.signal);
+  if (part.header.format === "tar") await verified; // pg_restore can loop for ever at the end of a truncated tar file.
   // Damage explains a failed load, so its error comes first.
-  const steps = [verifyArchive(part, pgRestore, session.signal), loadArchive(session, part, pgRestore)];
+  const steps = [verified, loadArchive(session, part, pgRestore)];
   for (const result of await Promise.allSettled(steps)) if (result.status === "rejected") throw result.reason;
 }
