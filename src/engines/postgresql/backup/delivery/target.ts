@@ -8,6 +8,7 @@ import { localPreloadPath, isSettingOn, type PostgresqlSettings } from "../../co
 import { findExecutable, runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreDelivery, RestoreTask } from "../../../backup/contract.ts";
 import { replacedDirectory } from "../../../backup/restore-directory.ts";
+import { withLocales } from "../isolated/locales.ts";
 import { type ServerAccount, chooseAccount } from "./server-account.ts";
 
 export interface DeliveryTarget {
@@ -86,7 +87,7 @@ export async function canUseTlsFiles(
 }
 
 /** `postgres -C` reads and checks the whole configuration without starting a server. */
-function showSetting(
+async function showSetting(
   name: string,
   { postgres, account, debian }: DeliveryTarget,
   { directory, signal }: RestoreTask,
@@ -107,7 +108,7 @@ function showSetting(
     directory,
     ...settings.flatMap((setting) => ["-c", setting]),
   ];
-  return runCommand(argv, { signal, cwd: "/", env: { LC_ALL: "C" } });
+  return await runCommand(await withLocales(directory, argv), { signal, cwd: "/", env: { LC_ALL: "C" } });
 }
 
 export async function restoredConfigProblems(target: DeliveryTarget, task: RestoreTask): Promise<string[]> {
