@@ -1,168 +1,160 @@
-// Compares `outlast rehearse` with a plain recovery of the same backup, in pairs whose order alternates. The plain recovery runs
-// `outlast restore`, starts the server and the application, and makes the same checks. Its time ends there, while the rehearsal's also
-// includes the report and the removal of the copy. The application starts at once, so that it does not flatter the ratio.
-//   npm run -s bench -- rehearsal [--sizes 500,5000] [--pairs 5]
-import { writeFile } from "node:fs/promises";
+// Compares `outlast restore` and a whole `outlast rehearse` of a dump with the command that a user would type on a default server. The order
+// of the three rotates. The peer's server is already running, while Outlast's times include creating one, and the rehearsal's also the
+// verification, the report and the removal of the copy. Only the largest size has limits, because the start-up dominates a small one.
+//   npm run -s bench -- rehearsal [--sizes 70,700] [--runs 3] [--only postgresql-archive]
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { stringify } from "yaml";
-import { API_VERSION } from "../src/core/results/drill-result.ts";
-import { asUnprivilegedUser } from "../src/platform/linux/unprivileged-user.ts";
-import { makeDirectory, removeTree } from "../src/platform/runtime/files/files.ts";
-import {
-  interruptSignal,
-  outlastCommand,
-  runCommandOk,
-  startProcess,
-} from "../src/platform/runtime/process.ts";
+import { removeTree } from "../src/platform/runtime/files/files.ts";
+import { interruptSignal, outlastCommand, runCommandOk } from "../src/platform/runtime/process.ts";
 import type { RehearsalResult } from "../src/verify/rehearsal/result.ts";
-import { freePort } from "../test/storage/volumes/free-port.ts";
-import { until } from "../test/support/until.ts";
 import { measure, type Measured } from "./backup-pgbackrest/measure.ts";
-import { printLine, startBackupRig } from "./backup-server.ts";
+import { printLine } from "./backup-server.ts";
+import { COMMAND_WITHIN_MS, type Subject, SUBJECTS } from "./rehearsal-subjects.ts";
 import { type Bar, medianOfAll, ratioBar, report, reported } from "./report.ts";
 
-const RATIO_MAX = 1.15;
 /** A tenth for the garbage collector's timing. */
 const MEMORY_GROWTH_MAX = 1.1;
-const READY_WITHIN_MS = 60_000;
-/** A small table: reading the large one would add the same time to both sides. */
-const QUERY = "select count(*) = 5 from pgbench_branches";
-/** Answers every HTTP request on the port in its argument. */
-const APPLICATION = String.raw`use IO::Socket::INET;
-my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:$ARGV[0]", Listen => 5, ReuseAddr => 1) or die $!;
-while (my $client = $server->accept) {
-  while (<$client>) { last if /^\r?$/ }
-  print $client "HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n";
-}`;
+const CONTENDERS = ["peer", "restore", "rehearsal"] as const;
+type Run = Measured & { readonly verificationMs?: number };
+type Runs = Record<(typeof CONTENDERS)[number], Run[]>;
 
 const { values } = parseArgs({
-  options: { sizes: { type: "string", default: "500,5000" }, pairs: { type: "string", default: "5" } },
+  options: {
+    sizes: { type: "string", default: "70,700" },
+    runs: { type: "string", default: "3" },
+    only: { type: "string", default: "" },
+  },
 });
-const signal = interruptSignal();
-await using rig = await startBackupRig(undefined);
-const { root, program } = rig;
-const [repository, passwordFile] = [join(root, "repository"), join(root, "password")];
-const [restored, sockets] = [join(root, "restored"), await makeDirectory(join(root, "sockets"))];
-const options = { signal, cwd: root, env: { OUTLAST_STATE: join(root, "state") }, timeoutMs: 3_600_000 };
-const port = await freePort();
-const url = `http://127.0.0.1:${port}/`;
-const application = ["perl", "-e", APPLICATION, String(port)];
-await writeFile(
-  join(root, "rehearsal.yaml"),
-  stringify({
-    apiVersion: API_VERSION,
-    kind: "Rehearsal",
-    metadata: { name: "shop" },
-    spec: {
-      passwordFile,
-      databases: [{ name: "shop", from: repository }],
-      services: [{ name: "web", command: application, ready: { http: url } }],
-      checks: [
-        { name: "branches", sql: `shop: ${QUERY}` },
-        { name: "page", http: url },
-      ],
-    },
-  }),
-);
-
-async function query(text: string, ...connection: readonly string[]): Promise<string> {
-  const psql = [program("psql"), "-XAt", ...connection, "-c", text, "shop"];
-  return (await runCommandOk(psql, { ...options, env: rig.env })).stdout.trim();
-}
-
-async function rehearse(): Promise<Measured & { readonly rtoMs: number | null }> {
-  let rtoMs: number | null = null;
-  const measured = await measure(null, async () => {
-    const command = outlastCommand("rehearse", "-f", "rehearsal.yaml", "--directory", root, "-o", "json");
-    ({ rtoMs } = (JSON.parse((await runCommandOk(command, options)).stdout) as RehearsalResult).status);
-  });
-  return { ...measured, rtoMs };
-}
-
-async function recoverPlainly(): Promise<Measured> {
-  await using undo = new AsyncDisposableStack();
-  undo.defer(() => removeTree(restored));
-  const control = (...args: string[]) =>
-    runCommandOk(asUnprivilegedUser([program("pg_ctl"), "-D", restored, "-l", `${restored}.log`, ...args]), {
-      timeoutMs: READY_WITHIN_MS,
-    });
-  return await measure(null, async () => {
-    const from = ["--repository", repository, "--password-file", passwordFile];
-    await runCommandOk(outlastCommand("restore", ...from, "--to", restored), options);
-    await control(
-      "-o",
-      `-c listen_addresses= -c port=${port} -c unix_socket_directories=${sockets}`,
-      "start",
-    );
-    undo.defer(async () => void (await control("-m", "immediate", "stop")));
-    undo.use(await startProcess(application, { stdio: ["ignore", "ignore", "inherit"] }));
-    const answers = () =>
-      fetch(url, { signal }).then(
-        ({ ok }) => ok,
-        () => false,
-      );
-    await until("the application answers", READY_WITHIN_MS, answers, 10);
-    if ((await query(QUERY, "-h", sockets, "-p", String(port))) !== "t")
-      throw new Error("the plain restore lacks rows");
-  });
-}
-
-async function afterSync<T>(work: () => Promise<T>): Promise<T> {
-  await runCommandOk(["sync", "--file-system", root], options);
-  return await work();
-}
-
-const bars: Bar[] = [];
-const memoryBySize: { readonly size: number; readonly runsMB: readonly number[] }[] = [];
-for (const size of values.sizes
+const sizes = values.sizes
   .split(",")
   .map(Number)
-  .toSorted((a, b) => a - b)) {
-  const bytes = Number(await query("select sum(pg_database_size(oid)) from pg_database"));
-  await rig.grow(Math.max(0, size - bytes / 1e6));
-  await rig.take(signal);
-  const pairs = [];
-  for (let turn = 0; turn < Number(values.pairs); turn += 1) {
-    pairs.push(
-      turn % 2 === 0
-        ? { rehearsal: await afterSync(rehearse), plain: await afterSync(recoverPlainly) }
-        : { plain: await afterSync(recoverPlainly), rehearsal: await afterSync(rehearse) },
-    );
-    printLine(`${size} MB: ${JSON.stringify(pairs.at(-1))}`);
-  }
-  const rehearsalsMs = pairs.map(({ rehearsal }) => rehearsal.ms);
-  const plainMs = pairs.map(({ plain }) => plain.ms);
-  const runsMB = pairs.map(({ rehearsal }) => rehearsal.outlastMB);
-  memoryBySize.push({ size, runsMB });
-  bars.push(
-    {
-      ...ratioBar(
-        `${size} MB: rehearsal relative to a plain recovery, medians`,
-        rehearsalsMs,
-        plainMs,
-        RATIO_MAX,
-      ),
-      runs: pairs,
-    },
-    reported(`${size} MB: rehearsal, median`, medianOfAll(rehearsalsMs), "ms"),
-    reported(
-      `${size} MB: the RTO that it reports, median`,
-      medianOfAll(pairs.map(({ rehearsal }) => rehearsal.rtoMs)),
-      "ms",
-    ),
-    reported(`${size} MB: plain recovery, median`, medianOfAll(plainMs), "ms"),
-    reported(`${size} MB: peak memory of Outlast's processes, median`, medianOfAll(runsMB), "MB"),
-  );
+  .toSorted((a, b) => a - b);
+const subjects = SUBJECTS.filter(({ name }) => name.startsWith(values.only));
+if (subjects.length === 0)
+  throw new RangeError(`--only takes one of ${SUBJECTS.map(({ name }) => name).join(", ")}`);
+const signal = interruptSignal();
+await using cleanup = new AsyncDisposableStack();
+const root = cleanup.adopt(await mkdtemp(join(tmpdir(), "outlast-bench-rehearsal-")), removeTree);
+const options = {
+  signal,
+  cwd: root,
+  env: { OUTLAST_STATE: join(root, "state") },
+  timeoutMs: COMMAND_WITHIN_MS,
+};
+const versions: Record<string, string> = {};
+
+async function afterSync(work: () => Promise<unknown>): Promise<Measured> {
+  await runCommandOk(["sync", "--file-system", root], options);
+  return await measure(null, work);
 }
-const [smallest, ...larger] = memoryBySize;
-for (const { size, runsMB } of larger)
-  bars.push(
+
+const contenders: Record<keyof Runs, (subject: Subject, file: string) => Promise<Run>> = {
+  async peer({ startServer, peer }, file) {
+    await using server = await startServer(join(root, "peer"), signal);
+    return await afterSync(() => server.run(peer(file)));
+  },
+  async restore(_subject, file) {
+    const directory = join(root, "restored");
+    const measured = await afterSync(() =>
+      runCommandOk(outlastCommand("restore", file, "--to", directory), options),
+    );
+    await removeTree(directory);
+    return measured;
+  },
+  async rehearsal(_subject, file) {
+    const command = outlastCommand("rehearse", file, "--directory", root, "-o", "json");
+    let json = "";
+    const measured = await afterSync(async () => (json = (await runCommandOk(command, options)).stdout));
+    return { ...measured, verificationMs: (JSON.parse(json) as RehearsalResult).status.verificationMs };
+  },
+};
+
+const dumpFileOf = ({ name }: Subject, sizeMB: number): string => join(root, `${name}-${sizeMB}`);
+
+/** The subjects of one engine are dumped from the same server. */
+async function takeDumps(sizeMB: number): Promise<void> {
+  for (const [startServer, group] of Map.groupBy(subjects, (subject) => subject.startServer)) {
+    await using source = await startServer(join(root, "source"), signal);
+    await source.fill(sizeMB);
+    for (const subject of group) {
+      await source.run(subject.dump(dumpFileOf(subject, sizeMB)));
+      versions[subject.name] = source.version;
+    }
+  }
+}
+
+async function measureSize(subject: Subject, sizeMB: number): Promise<Runs> {
+  const runs: Runs = { peer: [], restore: [], rehearsal: [] };
+  for (let turn = 0; turn < Number(values.runs); turn += 1) {
+    const first = turn % CONTENDERS.length;
+    for (const name of [...CONTENDERS.slice(first), ...CONTENDERS.slice(0, first)]) {
+      runs[name].push(await contenders[name](subject, dumpFileOf(subject, sizeMB)));
+      printLine(`${subject.name}, ${sizeMB} MB, ${name}: ${JSON.stringify(runs[name].at(-1))}`);
+    }
+  }
+  return runs;
+}
+
+const timesOf = (runs: readonly Run[]): number[] => runs.map(({ ms }) => ms);
+const memoryOf = (runs: readonly Run[]): number[] => runs.map(({ outlastMB }) => outlastMB);
+
+function sizeBars(title: string, runs: Runs, limits: Record<"restore" | "rehearsal", number | null>): Bar[] {
+  const verificationsMs = runs.rehearsal.map(({ verificationMs = null }) => verificationMs);
+  return [
+    reported(`${title}: the peer, median`, medianOfAll(timesOf(runs.peer)), "ms", runs.peer),
+    ...(["restore", "rehearsal"] as const).flatMap((name) => {
+      const ratio = ratioBar(
+        `${title}: ${name} relative to the peer, medians`,
+        timesOf(runs[name]),
+        timesOf(runs.peer),
+        limits[name] ?? Infinity,
+      );
+      return [
+        reported(`${title}: ${name}, median`, medianOfAll(timesOf(runs[name])), "ms", runs[name]),
+        limits[name] === null ? { ...ratio, bar: null, met: null } : ratio,
+        reported(`${title}: Outlast's memory in a ${name}, median`, medianOfAll(memoryOf(runs[name])), "MB"),
+      ];
+    }),
+    reported(`${title}: the rehearsal's verification, median`, medianOfAll(verificationsMs), "ms"),
+  ];
+}
+
+function growthBars(title: string, small: Runs, large: Runs): Bar[] {
+  const growthOf = (name: keyof Runs) => [
+    ratioBar("", timesOf(large[name]), timesOf(small[name]), Infinity).figure,
+  ];
+  return (["restore", "rehearsal"] as const).flatMap((name) => [
     ratioBar(
-      `Outlast's memory at ${size} MB relative to ${smallest?.size} MB`,
-      runsMB,
-      smallest?.runsMB ?? [],
+      `${title}: growth of a ${name}'s time relative to the peer's`,
+      growthOf(name),
+      growthOf("peer"),
+      1,
+    ),
+    ratioBar(
+      `${title}: growth of Outlast's memory in a ${name}`,
+      memoryOf(large[name]),
+      memoryOf(small[name]),
       MEMORY_GROWTH_MAX,
     ),
-  );
-await report("rehearsal", bars, rig.versions);
+  ]);
+}
+
+for (const sizeMB of sizes) await takeDumps(sizeMB);
+const bars: Bar[] = [];
+for (const subject of subjects) {
+  let smallest: Runs | null = null;
+  for (const sizeMB of sizes) {
+    const runs = await measureSize(subject, sizeMB);
+    const limits =
+      sizeMB === sizes.at(-1)
+        ? { restore: subject.restoreMax, rehearsal: subject.rehearsalMax }
+        : { restore: null, rehearsal: null };
+    bars.push(...sizeBars(`${subject.name}, ${sizeMB} MB`, runs, limits));
+    if (smallest !== null)
+      bars.push(...growthBars(`${subject.name}, ${sizes[0]} to ${sizeMB} MB`, smallest, runs));
+    smallest ??= runs;
+  }
+}
+await report("rehearsal", bars, versions);
