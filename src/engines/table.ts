@@ -344,6 +344,9 @@ const PRODUCTS = {
       },
     },
   },
+  mysql: {
+    rehearse: async () => (await import("./mariadb/backup/rehearsal/driver.ts")).mysqlRehearsalDriver,
+  },
   program: {
     run: {
       strategy: "transaction-replication",

@@ -1,7 +1,7 @@
 // Provides Debian packages without root. They are downloaded with apt, which verifies signatures and checksums, and
 // unpacked into a private directory together with the libraries that this host lacks. Nothing is installed, and no
 // service is started.
-import { readdir } from "node:fs/promises";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { done, OutlastError, type Outcome } from "../../core/outcome.ts";
 import { makeDirectory, removeTree } from "../runtime/files/files.ts";
@@ -82,6 +82,8 @@ export async function unpackDebianPackages(
   isSelfContained = false,
   /** Unpacks every dependency that this host lacks, and not only the shared libraries. */
   withDependencies = false,
+  /** A line of sources.list, to be used instead of this host's sources and installed packages. */
+  source: string | null = null,
 ): Promise<Outcome<UnpackedPackages>> {
   const missing: string[] = [];
   for (const program of ["apt-get", "apt-cache", "dpkg", "dpkg-query"])
@@ -101,7 +103,13 @@ export async function unpackDebianPackages(
     `Dir::State=${scratchDirectory}/state`,
     `Dir::State::lists=${scratchDirectory}/state/lists`,
     `Dir::Cache=${scratchDirectory}/cache`,
-    "Dir::State::status=/var/lib/dpkg/status",
+    ...(source === null
+      ? ["Dir::State::status=/var/lib/dpkg/status"]
+      : [
+          "Dir::State::status=/dev/null",
+          `Dir::Etc::sourcelist=${scratchDirectory}/sources.list`,
+          "Dir::Etc::sourceparts=-",
+        ]),
     "APT::Sandbox::User=root", // no other user can write there; applies only when run as root
     "Acquire::Retries=2",
     "Acquire::Languages=none",
@@ -110,6 +118,7 @@ export async function unpackDebianPackages(
   try {
     for (const directory of ["state/lists/partial", "cache/archives/partial", "deb"])
       await makeDirectory(join(scratchDirectory, directory));
+    if (source !== null) await writeFile(join(scratchDirectory, "sources.list"), `${source}\n`);
     await runCommandOk(["apt-get", ...options, "-q", "update"], { signal, env, timeoutMs: 120_000 });
     const query = async (program: string, args: readonly string[]) =>
       (await runCommandOk([program, ...options, ...args, ...packages], { signal, env })).stdout;

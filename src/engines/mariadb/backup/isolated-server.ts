@@ -2,7 +2,7 @@
 // directory, runs no scheduled events, replicates from no other server, and ignores this host's option files.
 import { join } from "node:path";
 import { type Connection as CoreConnection, createConnection as createCoreConnection } from "mysql2";
-import { type ConnectionOptions, createConnection, type RowDataPacket } from "mysql2/promise";
+import { type ConnectionOptions, createConnection, type RowDataPacket, type TypeCast } from "mysql2/promise";
 import type { ValidationQuery } from "../../../core/backup.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -11,6 +11,7 @@ import { restoredServerStartError } from "../../backup/tool-errors.ts";
 import type { RestoreTask } from "../../backup/contract.ts";
 import { createServerDirectory } from "../../shared/temporary-server.ts";
 import { startTemporaryMariadb } from "../temporary-server.ts";
+import { quoteMariadbIdentifier } from "./base/column-values.ts";
 import { ARCHIVED_BINLOG_BASENAME } from "./binlog/position.ts";
 import { settingsAsArguments, dataFormatSettings, type MariadbServerSettings } from "./server-settings.ts";
 
@@ -42,8 +43,10 @@ export interface IsolatedMariadb extends AsyncDisposable {
 const STOP_TIMEOUT_MS = 600_000;
 /** A temporary account, because the passwords of the restored accounts are unknown. */
 const ACCOUNT = "outlast_restore";
+const DROP_RESTORE_ACCOUNT = `DROP USER IF EXISTS ${ACCOUNT}@localhost;`;
 export const CREATE_RESTORE_ACCOUNT = [
-  `CREATE OR REPLACE USER ${ACCOUNT}@localhost;`,
+  DROP_RESTORE_ACCOUNT, // MySQL has no CREATE OR REPLACE USER
+  `CREATE USER ${ACCOUNT}@localhost;`,
   `GRANT ALL PRIVILEGES ON *.* TO ${ACCOUNT}@localhost WITH GRANT OPTION;`,
   "",
 ].join("\n");
@@ -72,43 +75,67 @@ export const withoutPlugins = (names: readonly string[]): MariadbServerSettings 
 
 export const WITHOUT_PASSWORD_VALIDATION = withoutPlugins(PASSWORD_VALIDATION_PLUGINS);
 
-const SETTINGS: Readonly<Record<string, string>> = {
+/** For MariaDB and MySQL. */
+const ISOLATION_SETTINGS: MariadbServerSettings = {
   "event-scheduler": "OFF",
-  "skip-slave-start": "ON",
+  "loose-skip-slave-start": "ON",
+  tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
+  "symbolic-links": "OFF", // DATA DIRECTORY would write into the directories of production
+  "max-allowed-packet": "1G",
+  "innodb-strict-mode": "OFF", // for tables created before strict mode was enabled
+};
+
+export const WITHOUT_RISKY_PLUGINS: MariadbServerSettings = {
+  ...withoutPlugins(OUTBOUND_PLUGINS),
+  ...WITHOUT_PASSWORD_VALIDATION,
+};
+
+const REPLAY_SETTINGS: MariadbServerSettings = {
   "server-id": "4294967295",
   "replicate-same-server-id": "ON",
   "relay-log": ARCHIVED_BINLOG_BASENAME,
   "relay-log-purge": "OFF",
-  tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
-  "symbolic-links": "OFF", // DATA DIRECTORY would write into the directories of production
-  ...withoutPlugins(OUTBOUND_PLUGINS),
-  ...WITHOUT_PASSWORD_VALIDATION,
-  "max-allowed-packet": "1G",
-  "innodb-strict-mode": "OFF", // for tables created before strict mode was enabled
   "log-warnings": "1",
 };
 
-/** Throws RESTORED_DOES_NOT_START with the server's logged error. */
-export async function startIsolatedMariadb(
-  spec: IsolatedMariadbSpec,
+export const startIsolatedMariadb = (
+  { directory, programs, settings, signal }: IsolatedMariadbSpec,
   extraSettings: MariadbServerSettings = {},
+): Promise<IsolatedMariadb> =>
+  startIsolatedServer(
+    { product: "MariaDB", binary: programs["mariadbd"] ?? "mariadbd", directory, signal },
+    {
+      ...(Object.keys(settings).length === 0
+        ? { "slave-skip-errors": DUPLICATE_OBJECT_ERRORS, "character-set-server": "utf8mb4" }
+        : dataFormatSettings(settings)),
+      ...REPLAY_SETTINGS,
+      ...WITHOUT_RISKY_PLUGINS,
+      ...extraSettings,
+    },
+  );
+
+interface IsolatedServerSpec extends Pick<IsolatedMariadbSpec, "directory" | "signal"> {
+  /** MariaDB or MySQL. */
+  readonly product: string;
+  readonly binary: string;
+}
+
+/** Throws RESTORED_DOES_NOT_START with the server's logged error. */
+export async function startIsolatedServer(
+  { product, binary, directory: dataDirectory, signal }: IsolatedServerSpec,
+  settings: MariadbServerSettings,
 ): Promise<IsolatedMariadb> {
-  const { directory: dataDirectory, programs, settings, signal } = spec;
   await using starting = new AsyncDisposableStack();
   const serverDirectory = starting.use(
     await createServerDirectory(dataDirectory, { "entry.sql": CREATE_RESTORE_ACCOUNT }),
   ).path;
   const serverSettings = {
-    ...(Object.keys(settings).length === 0
-      ? { "slave-skip-errors": DUPLICATE_OBJECT_ERRORS, "character-set-server": "utf8mb4" }
-      : dataFormatSettings(settings)),
-    ...SETTINGS,
-    ...extraSettings,
+    ...ISOLATION_SETTINGS,
+    ...settings,
     datadir: dataDirectory,
     "secure-file-priv": serverDirectory,
     "init-file": join(serverDirectory, "entry.sql"),
   };
-  const binary = programs["mariadbd"] ?? "mariadbd";
   const server = starting.use(
     await startTemporaryMariadb(
       (required) => [binary, "--no-defaults", ...settingsAsArguments({ ...serverSettings, ...required })],
@@ -116,7 +143,7 @@ export async function startIsolatedMariadb(
       { restored: dataDirectory },
     ),
   );
-  const startError = async () => restoredServerStartError("MariaDB", await server.log(), dataDirectory);
+  const startError = async () => restoredServerStartError(product, await server.log(), dataDirectory);
   const login = restoreLogin(server.socket);
   const connect = () => createConnection(login);
   const connection = await server.waitFor(() => connect().catch(nullUnlessServerError), signal);
@@ -142,7 +169,7 @@ export async function startIsolatedMariadb(
     connect: (database) => createCoreConnection({ ...login, database }),
     queryScalar: (each) => queryMariadbScalar(restoreLogin(server.socket), each, dataDirectory),
     async stop() {
-      await query(`DROP USER IF EXISTS ${ACCOUNT}@localhost`);
+      await query(DROP_RESTORE_ACCOUNT);
       connection.destroy();
       if (!(await server.stop(STOP_TIMEOUT_MS))) throw await startError();
     },
@@ -152,29 +179,42 @@ export async function startIsolatedMariadb(
 
 export const restoreLogin = (socketPath: string) => ({ socketPath, user: ACCOUNT, charset: "utf8mb4" });
 
-/** Returns the first value of the first row, in the server's text format. Throws QUERY_REFUSED, whose cause is the server's error. */
+/** A BIT column arrives as its bytes, but an expression of that type, such as MAX(flag), may arrive as digits. */
+const valueAsText: TypeCast = (field) => {
+  if (field.type !== "BIT") return field.string("utf8");
+  const bytes = field.buffer();
+  if (bytes === null) return null;
+  const [text, value] = [bytes.toString(), BigInt(`0x0${bytes.toString("hex")}`)];
+  const isColumn = field.table !== "" && value < 2n ** BigInt(field.length);
+  return /^\d+$/.test(text) && !isColumn ? text : String(value);
+};
+
+/**
+ * Returns the first value of the last result set, in the server's text format. The text may have several statements. Throws
+ * QUERY_REFUSED, whose cause is the server's error.
+ */
 export async function queryMariadbScalar(
   login: ConnectionOptions,
   { database, text }: ValidationQuery,
   dataDirectory: string,
 ): Promise<string | null> {
-  const connection = await createConnection(login);
+  const connection = await createConnection({ ...login, multipleStatements: true });
   try {
-    await connection.changeUser({ database });
-    const [rows] = await connection.query<RowDataPacket[][]>({
-      sql: text,
-      rowsAsArray: true,
-      typeCast: (field) => field.string("utf8"),
-    });
-    return (rows[0]?.[0] as unknown as string | null | undefined) ?? null;
+    await connection.query(`USE ${quoteMariadbIdentifier(database)}`);
+    const [results, fields] = await connection.query({ sql: text, rowsAsArray: true, typeCast: valueAsText });
+    // With several results, each has a list of fields, or none.
+    const isSingle = !Array.isArray(results) || typeof fields[0]?.name === "string";
+    const resultSets: unknown[] = isSingle ? [results] : results;
+    return (resultSets.findLast(Array.isArray) as (string | null)[][] | undefined)?.[0]?.[0] ?? null;
   } catch (cause) {
-    throw errorNumberOf(cause) > 0
-      ? queryFailedError(cause, { database, text })
-      : serverFailedError(cause, dataDirectory);
+    throw queryError(cause, { database, text }, dataDirectory);
   } finally {
     connection.destroy();
   }
 }
+
+export const queryError = (cause: unknown, query: ValidationQuery, dataDirectory: string): OutlastError =>
+  errorNumberOf(cause) > 0 ? queryFailedError(cause, query) : serverFailedError(cause, dataDirectory);
 
 /** A socket error means that the server does not accept connections yet. */
 export function nullUnlessServerError(cause: unknown): null {
@@ -193,7 +233,7 @@ const serverFailedError = (cause: unknown, dataDirectory: string): OutlastError 
   new OutlastError({
     code: "RESTORED_SERVER_FAILED",
     definite: false,
-    what: `the MariaDB server on the restored data failed: ${errorMessage(cause)}`,
+    what: `the server on the restored data failed: ${errorMessage(cause)}`,
     where: dataDirectory,
     next: "check free disk space and memory, then run the restore again",
     cause,

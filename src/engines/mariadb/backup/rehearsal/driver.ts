@@ -1,15 +1,26 @@
+// The rehearsal drivers of MariaDB and MySQL, which share all but their servers.
 import type { RehearsalDriver } from "../../../backup/rehearsal-contract.ts";
-import { provisionAtLeast } from "../../../shared/provision-at-least.ts";
-import { MARIADB } from "../../provision.ts";
-import { loadMariadbDump, recogniseMariadbDump } from "./load-dump.ts";
-import { serveMariadbCopy } from "./serve.ts";
+import { recogniseScript } from "./dump-header.ts";
 import { seedMariadbMember } from "./lab-primary.ts";
+import { loadDump } from "./load-dump.ts";
+import { MARIADB_PRODUCT, MYSQL_PRODUCT, type ServerProduct } from "./products.ts";
+import { provisionMariadbCopy, provisionMysqlCopy } from "./provision.ts";
+import { serveCopy } from "./serve.ts";
+
+const driverOf = (product: ServerProduct): Omit<RehearsalDriver, "provision"> => ({
+  defaultPort: 3306,
+  recogniseDump: (head) => recogniseScript(product.title, head),
+  loadDump: (task, signal) => loadDump(product, task, signal),
+  serve: (spec, signal) => serveCopy(product, spec, signal),
+});
 
 export const mariadbRehearsalDriver: RehearsalDriver = {
-  defaultPort: 3306,
-  recogniseDump: recogniseMariadbDump,
-  provision: provisionAtLeast(MARIADB),
-  loadDump: loadMariadbDump,
+  ...driverOf(MARIADB_PRODUCT),
+  provision: provisionMariadbCopy,
   seedMember: seedMariadbMember,
-  serve: serveMariadbCopy,
+};
+
+export const mysqlRehearsalDriver: RehearsalDriver = {
+  ...driverOf(MYSQL_PRODUCT),
+  provision: provisionMysqlCopy,
 };

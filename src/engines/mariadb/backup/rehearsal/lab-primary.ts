@@ -17,7 +17,8 @@ import {
 import { ledgerNameTakenError } from "../../../backup/ledger-name-taken.ts";
 import { NON_TRANSACTIONAL_TABLES } from "../../status/non-transactional-tables.ts";
 import { currentPreparedXa } from "../base/prepared-xa.ts";
-import { OUTBOUND_PLUGINS, WITHOUT_PASSWORD_VALIDATION, withoutPlugins } from "../isolated-server.ts";
+import { WITHOUT_RISKY_PLUGINS } from "../isolated-server.ts";
+import { type Account, accountName } from "./definers.ts";
 
 /** The user's SQL checks log in as this account. */
 export const CHECK_ACCOUNT = "outlast_checks";
@@ -31,11 +32,7 @@ const ACCOUNTS = `SELECT User AS user, Host AS host FROM mysql.user WHERE BINARY
   ORDER BY Host <> '%', Host = 'localhost', Host`;
 const LEDGER_NAME_TAKEN = `SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = '${LEDGER_USER}'
   UNION ALL SELECT 1 FROM mysql.user WHERE User = '${LEDGER_USER}'`;
-const DEFINERS = ["VIEWS", "TRIGGERS", "ROUTINES", "EVENTS"]
-  .map((table) => `SELECT CONVERT(DEFINER USING utf8mb4) AS definer FROM information_schema.${table}`)
-  .join(" UNION ");
 
-const accountName = (user: string, host: string): string => `${mariadbLiteral(user)}@${mariadbLiteral(host)}`;
 const administrator = (account: string, options = ""): string[] => [
   `CREATE OR REPLACE USER ${account} ${options}`,
   `GRANT ALL PRIVILEGES ON *.* TO ${account} WITH GRANT OPTION`,
@@ -46,11 +43,6 @@ const applicationAccount = (account: string, options = ""): string[] => [
   ...administrator(account, options),
   `REVOKE READ_ONLY ADMIN ON *.* FROM ${account}`,
 ];
-
-interface Account {
-  readonly user: string;
-  readonly host: string;
-}
 
 /** Gives the account a twin for any host. It cannot be renamed, because it may be the definer of a view. Pure. */
 const twinStatements = ({ user, host }: Account): string[] =>
@@ -74,30 +66,13 @@ function accountStatements(accounts: readonly Account[]): string[] {
   ];
 }
 
-/** A dump has no accounts, so its views and routines need their definers, and the application needs a login. Pure. */
-function dumpAccountStatements(
-  definers: readonly string[],
-  accounts: readonly Account[],
-  login: LabPrimarySpec["dumpLogin"],
-): string[] {
-  const missing = definers
-    .filter((definer) => !accounts.some(({ user, host }) => definer === `${user}@${host}`))
-    .flatMap((definer) => {
-      const [, user = "", host = ""] = /^(.+)@([^@]+)$/s.exec(definer) ?? [];
-      // An account for one host could take the place of the application's, so it gets the same password.
-      const options =
-        user === login?.user ? `IDENTIFIED BY ${mariadbLiteral(login.password)}` : "ACCOUNT LOCK";
-      return user === "" ? [] : applicationAccount(accountName(user, host), options);
-    });
-  return login === null
-    ? missing
-    : [
-        ...missing,
-        ...applicationAccount(
-          accountName(login.user, "%"),
-          `IDENTIFIED BY ${mariadbLiteral(login.password)}`,
-        ),
-      ];
+/** The application needs a login. Its account for one host, such as a definer, could take its place, and so gets the same password. Pure. */
+function dumpLoginStatements(accounts: readonly Account[], login: LabPrimarySpec["dumpLogin"]): string[] {
+  if (login === null) return [];
+  const hosts = new Set([...accounts.filter(({ user }) => user === login.user).map(({ host }) => host), "%"]);
+  return [...hosts].flatMap((host) =>
+    applicationAccount(accountName(login.user, host), `IDENTIFIED BY ${mariadbLiteral(login.password)}`),
+  );
 }
 
 /** Every site reads the certificate from beside the data directory. */
@@ -110,8 +85,7 @@ async function writeLabOptions({ dataDirectory, tls, isFromDump }: CopyServerSpe
     ? {}
     : restoredCopySettings(parseRestoredOptionFile((await readText(file)) ?? ""));
   const lab = {
-    ...withoutPlugins(OUTBOUND_PLUGINS),
-    ...WITHOUT_PASSWORD_VALIDATION,
+    ...WITHOUT_RISKY_PLUGINS,
     skip_name_resolve: "ON",
     ssl_cert: copyOf(tls.certificateFile),
     ssl_key: copyOf(tls.keyFile),
@@ -131,7 +105,6 @@ export async function prepareLabSeed(
     user: String(user),
     host: String(host),
   }));
-  const definers = spec.isFromDump ? (await rowsOf(DEFINERS)).map(({ definer }) => String(definer)) : null;
   const statements = [
     "SET SESSION sql_mode = '', autocommit = 1",
     "FLUSH PRIVILEGES", // a dump's server has not read its accounts yet
@@ -140,7 +113,7 @@ export async function prepareLabSeed(
     "DROP DATABASE IF EXISTS outlast",
     "SET GLOBAL gtid_slave_pos = ''",
     ...accountStatements(accounts),
-    ...(definers === null ? [] : dumpAccountStatements(definers, accounts, dumpLogin)),
+    ...(spec.isFromDump ? dumpLoginStatements(accounts, dumpLogin) : []),
     ...administrator(accountName("root", "localhost")),
     ...applicationAccount(accountName(CHECK_ACCOUNT, "%")),
   ];

@@ -69,12 +69,11 @@ const parseDumpGtid = (head: string): string | null =>
 const TABLES = `SELECT TABLE_SCHEMA AS owner, TABLE_NAME AS name FROM information_schema.TABLES
   WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND TABLE_SCHEMA NOT IN ('${MARIADB_SYSTEM_DATABASES.join("', '")}')`;
 
-export async function makeSystemTables({
-  programs,
-  directory,
-  settings,
-  signal,
-}: IsolatedMariadbSpec): Promise<void> {
+/** By default, root has no password, because the backup brings its own accounts. */
+export async function makeSystemTables(
+  { programs, directory, settings, signal }: IsolatedMariadbSpec,
+  options: readonly string[] = [],
+): Promise<void> {
   const argv = [
     programs["mariadb-install-db"] ?? "mariadb-install-db",
     "--no-defaults",
@@ -86,6 +85,7 @@ export async function makeSystemTables({
     ...settingsAsArguments(dataFormatSettings(settings)).filter((option) =>
       /^--(?:lower_case|innodb_(?:page|data|undo))/.test(option),
     ),
+    ...options,
   ];
   await runCommandOk(asUnprivilegedUser(argv, directory), { signal });
 }
@@ -100,8 +100,8 @@ async function withoutTablesOf(server: IsolatedMariadb, progress: (line: string)
 }
 
 /** Without the last two options the client changes routine bodies: it strips comments and carriage returns. */
-export const dumpClientCommand = ({ programs }: IsolatedMariadbSpec, server: IsolatedMariadb): string[] => [
-  programs["mariadb"] ?? "mariadb",
+export const dumpClientCommand = (client: string, server: IsolatedMariadb): string[] => [
+  client,
   ...server.connectionArguments,
   "--max-allowed-packet=1G",
   "--comments",
@@ -114,7 +114,10 @@ async function loadDump(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "quer
   await using server = await startIsolatedMariadb(spec);
   // Otherwise the dump's DROP PROCEDURE revokes the grants on each routine, and its CREATE adds others.
   await server.query("SET GLOBAL automatic_sp_privileges = OFF");
-  const argv = asUnprivilegedUser(dumpClientCommand(spec, server), directory);
+  const argv = asUnprivilegedUser(
+    dumpClientCommand(spec.programs["mariadb"] ?? "mariadb", server),
+    directory,
+  );
   let [head, tail] = ["", ""];
   const checksums = new Set<string>();
   async function* recordMetadata(dump: AsyncIterable<Buffer>) {
