@@ -32,6 +32,7 @@ const GATE = {
   "earlier releases": within("released/slow/", "agents", "commands", "flags"),
   measurement: ["verify/drills/slow/positive-controls"],
   recipes: ["docs/slow/recipe-guide"],
+  rehearsals: ["verify/rehearsal/slow/damaged-backups"],
   safety: within("failover/slow/", "safety", "simulation"),
   "failover on user data": within("failover/histories/slow/", "mariadb", "postgresql"),
 };

@@ -14,6 +14,7 @@ const KERNEL_THREADS = 2;
 /** These only count violations, which load cannot hide. */
 const UNTIMED = [
   "backup-histories",
+  "damaged-backups",
   "failover-histories",
   "promotion-kills",
   "safety",
