@@ -24,7 +24,7 @@ export interface RehearsalDriver {
     options: ProvisionOptions,
   ): Promise<CopyInstallation>;
   /** Creates a stopped data directory. A dump is a script, so this must run in the isolated environment. */
-  loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump | void>;
+  loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump>;
   /** Verifies the checksum of every page of a stopped copy. Absent if the engine has no tool for that. */
   verifyPages?(copy: CopyLocation): Promise<void>;
   /** Starts a server on a restored directory. It is not inert, so this must run in the isolated environment. */
@@ -119,15 +119,10 @@ export interface CopyServerSpec extends CopyLocation {
 export interface CopyServer extends Pick<TemporaryServer, "exited"> {
   /** Returns the first value of the first row, as text. Throws QUERY_REFUSED, whose cause is the server's error. */
   query(query: ValidationQuery, signal: AbortSignal): Promise<string | null>;
-  /** The user's tables by database, with names that are ready for use in SQL. */
-  tables?(signal: AbortSignal): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Lists the user's tables. With `readsRows`, it counts the rows in each table itself, never in an index. Throws if one cannot be read. */
-  inventory?(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
+  inventory(scope: { readonly readsRows: boolean }, signal: AbortSignal): Promise<Inventory>;
   /** Finds objects that depend on something that the backup lacks and, with `verifiesIndexes`, corrupt indexes. No problem quotes a row. */
-  findDefects?(
-    scope: { readonly verifiesIndexes: boolean },
-    signal: AbortSignal,
-  ): Promise<readonly Problem[]>;
+  findDefects(scope: { readonly verifiesIndexes: boolean }, signal: AbortSignal): Promise<readonly Problem[]>;
   /** Prepares the data for a lab's first site, and stops the server. Absent if no lab runs the engine. */
   handOverToLab?(lab: LabPrimarySpec, signal: AbortSignal): Promise<LabPrimary>;
 }

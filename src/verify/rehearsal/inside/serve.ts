@@ -124,7 +124,7 @@ function createHandlers(): Handlers {
         driver.loadDump({ ...task, logDirectory }, AbortSignal.timeout(DUMP_LOAD_MS)),
         clock.sleep(CERTIFICATE_DELAY_MS).then(provideCertificates),
       ]);
-      return loaded ?? { additions: [] };
+      return loaded;
     },
     async verifyPages({ name, engine, ...copy }) {
       await (await driverOf(engine)).verifyPages?.({ ...copy, logDirectory: await logDirectoryOf(name) });

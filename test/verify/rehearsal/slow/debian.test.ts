@@ -69,12 +69,15 @@ as_postgres psql shop -c "CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN
 as_postgres pg_dump shop >shop.sql
 as_postgres /opt/node /opt/outlast/dist/cli/main.js rehearse -f rehearsal.yaml`;
 
-test("an SQL check cannot read the host's data through a foreign table", async () => {
+test("a foreign table that reads a file of the host is reported as missing from the backup", async () => {
   const { code, stdout, stderr } = await runInDebianRoot(
     await debianRoot("13", PACKAGES),
     ["sh", "-ec", FOREIGN_TABLE_SCRIPT],
     { binds: BINDS, input: SQL_REHEARSAL },
   );
-  assert.equal(code, 1, stdout + stderr);
-  assert.match(stdout + stderr, /prices\.csv.*No such file/);
+  assert.equal(code, 0, stdout + stderr);
+  assert.match(
+    stdout + stderr,
+    /warning: shop: the foreign table \S*prices .* is not in the backup \(DEPENDENCY_MISSING\)/,
+  );
 });

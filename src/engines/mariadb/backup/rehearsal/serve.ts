@@ -17,7 +17,7 @@ import {
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import { RESTORED_OPTION_FILE, settingsAsArguments } from "../server-settings.ts";
 import { findDefects } from "./defects.ts";
-import { listUserTables, qualifiedName, readInventory } from "./inventory.ts";
+import { readInventory } from "./inventory.ts";
 import { CHECK_ACCOUNT, prepareLabSeed } from "./lab-primary.ts";
 import type { ServerProduct } from "./products.ts";
 
@@ -98,14 +98,5 @@ export async function serveCopy(
     findDefects: ({ verifiesIndexes }, workSignal) =>
       inSession((query) => findDefects(query, product, verifiesIndexes), workSignal),
     ...(product.title === "MariaDB" ? { handOverToLab } : {}),
-    async tables(workSignal) {
-      const byDatabase = Map.groupBy(await inSession(listUserTables, workSignal), ({ database }) => database);
-      return new Map(
-        [...byDatabase].map(([database, all]) => [
-          database,
-          all.map(({ table }) => qualifiedName(database, table)),
-        ]),
-      );
-    },
   };
 }

@@ -101,15 +101,6 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
   return {
     exited: server.exited,
     query,
-    async tables(querySignal) {
-      const { tables } = await takeInventory(session, false, querySignal);
-      return new Map(
-        [...Map.groupBy(tables, ({ database }) => database)].map(([name, group]) => [
-          name,
-          group.map(({ table }) => `only ${table}`),
-        ]),
-      );
-    },
     inventory: ({ readsRows }, querySignal) => takeInventory(session, readsRows, querySignal),
     findDefects: (scope, querySignal) =>
       findPostgresqlDefects(session, { ...scope, isFromDump: spec.isFromDump }, querySignal),
