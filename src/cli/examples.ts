@@ -117,6 +117,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "backup status": ["outlast backup status -f plan.yaml --rpo 5m"],
   "backup verify": ["outlast backup verify -f plan.yaml --read 10%"],
   restore: [
+    "outlast restore 's3://backups/shop-*.dump' --to /srv/restored",
     "outlast restore -f plan.yaml --to /srv/restored --target-time '2026-01-31 14:05 Europe/Paris'",
     "outlast restore -f plan.yaml --to /srv/restored --target-query 'shop: select count(*) > 0 from orders'",
   ],

@@ -25,6 +25,8 @@ export interface RehearsalDriver {
   ): Promise<CopyInstallation>;
   /** Creates a stopped data directory. A dump is a script, so this must run in the isolated environment. */
   loadDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump>;
+  /** Chooses who will run the server in an empty directory. Absent if `outlast restore` does not take the engine's dumps. */
+  planDelivery?(target: DeliveryLocation, signal: AbortSignal): Promise<DumpDelivery>;
   /** Verifies the checksum of every page of a stopped copy. Absent if the engine has no tool for that. */
   verifyPages?(copy: CopyLocation): Promise<void>;
   /** Starts a server on a restored directory. It is not inert, so this must run in the isolated environment. */
@@ -54,6 +56,15 @@ export interface CopyLocation {
   readonly dataDirectory: string;
   /** The directory for the file `log`, to which a failure's details go. */
   readonly logDirectory: string;
+}
+
+export type DeliveryLocation = Omit<CopyLocation, "logDirectory">;
+
+export interface DumpDelivery {
+  /** The server's system user. A durable load must run under this name, because it admits its own user as the administrator. */
+  readonly user: string;
+  /** Gives the loaded files to that user, and returns the command that starts the server. */
+  finish(): Promise<string>;
 }
 
 export interface DumpPart {

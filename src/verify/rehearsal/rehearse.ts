@@ -60,7 +60,12 @@ export interface FinishedRehearsal extends AsyncDisposable {
 }
 
 /** The command that uses the environment. */
-type Purpose = "rehearsal" | "drill";
+type Purpose = keyof typeof COMMANDS;
+const COMMANDS = {
+  rehearsal: "outlast rehearse",
+  drill: "outlast drill run",
+  restore: "outlast restore",
+} as const;
 
 const interruptedError = (purpose: Purpose): OutlastError =>
   new OutlastError(
@@ -68,7 +73,7 @@ const interruptedError = (purpose: Purpose): OutlastError =>
       code: "INTERRUPTED",
       definite: false,
       what: `the ${purpose} was interrupted, and its copy was removed`,
-      where: purpose === "drill" ? "outlast drill run" : "outlast rehearse",
+      where: COMMANDS[purpose],
       next: "run it again",
     },
     130,

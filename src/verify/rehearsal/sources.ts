@@ -23,7 +23,6 @@ import { asHostError, obtainNewestBackup } from "../../storage/backup/dumps/obta
 import { openSnapshotPlace } from "../../storage/backup/dumps/restic-store.ts";
 import { noSpaceError } from "../../storage/backup/dumps/tools.ts";
 import { type DumpBackup, resolveDumps } from "./dump-source.ts";
-import { showProgress } from "./show-progress.ts";
 import type { RehearsalSpec, SourceSpec } from "./spec.ts";
 import { watchDiskSpace } from "./workspace.ts";
 
@@ -155,7 +154,6 @@ function atCommonRecoveryPoint(sources: readonly ResolvedSource[]): ResolvedSour
 async function watchingDisk<T>(context: DumpContext, work: (context: DumpContext) => Promise<T>): Promise<T> {
   const stop = new AbortController();
   await using _watch = watchDiskSpace(context.workDirectory, context.clock, () => stop.abort());
-  await using _progress = showProgress("fetching and unpacking", context.workDirectory, context);
   return await work({ ...context, signal: AbortSignal.any([context.signal, stop.signal]) }).catch(
     (cause: unknown) => {
       throw stop.signal.aborted ? noSpaceError(context) : cause;

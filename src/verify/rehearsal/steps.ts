@@ -46,6 +46,8 @@ export interface StepContext extends EnvironmentPlan, SourceContext {
   readonly environment: Environment;
   readonly journal: Journal;
   readonly clock: Clock;
+  /** The copy will be used in production. */
+  readonly isDurable?: boolean;
   readonly mask: (text: string) => string;
   /** Shows text that may contain user data, and so stays out of the result. */
   readonly showOutput: (title: string, text: string) => void;
@@ -167,7 +169,7 @@ async function step(
   return context.journal.endPhase(phase);
 }
 
-async function restoreSource(
+export async function restoreSource(
   { spec, engine, backup, server, bytes }: ResolvedSource,
   context: StepContext,
 ): Promise<void> {
@@ -177,7 +179,12 @@ async function restoreSource(
   if (backup.kind === "dump") {
     context.progress(`${name}: loading the dump, ${formatBackupSize(bytes)}`);
     const { file, header, database, following } = backup;
-    const target = { database, following, user: spec.dump.user ?? null };
+    const target = {
+      database,
+      following,
+      isDurable: context.isDurable === true,
+      user: spec.dump.user ?? null,
+    };
     const copy = { programs: server?.installation.programs ?? {}, dataDirectory: directory };
     await step(name, "restore", context, async () => {
       const task = { name, engine, file, header, password: spec.dump.password, ...target, ...copy };

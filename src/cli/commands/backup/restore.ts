@@ -26,10 +26,11 @@ import {
 import { isRealRoot } from "../../../platform/linux/real-root.ts";
 import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { printRestoreResult, restoreResultJson } from "../../../storage/backup/output/restore-messages.ts";
-import { outputOption } from "../../options/shared.ts";
+import { backupArgument, type BackupSourceOptions, dumpOptions } from "../../options/backup-source.ts";
+import { givenOptions, outputOption } from "../../options/shared.ts";
 import { problemsExitCode } from "../../../core/problem.ts";
 
-interface Options extends RepositoryOptions, RecoveryTargetOptions {
+interface Options extends RepositoryOptions, RecoveryTargetOptions, BackupSourceOptions {
   readonly to: string;
   readonly replacement?: boolean;
   readonly recoveryOption?: Readonly<Record<string, string>>;
@@ -40,6 +41,9 @@ interface Options extends RepositoryOptions, RecoveryTargetOptions {
   /** The workload's name, or true to prompt for it. */
   readonly over?: string | true;
 }
+
+/** These apply to both a repository and a dump. */
+const COMMON_OPTIONS = ["to", "output", "passwordFile", "credentialsFile", "workload"];
 
 function settingFrom(text: string, previous: Readonly<Record<string, string>> = {}): Record<string, string> {
   const [, name, value] = /^\s*([A-Za-z_][\w.-]*)\s*=(.*)$/s.exec(text) ?? [];
@@ -102,8 +106,24 @@ const inPlaceConfirmation = (name: string | true, signal: AbortSignal): InPlaceC
   },
 });
 
-async function restore(options: Options): Promise<void> {
+async function restore(backup: string | undefined, options: Options, command: Command): Promise<void> {
   if (isRealRoot()) useStandardUmask();
+  const isOfDump = (backup ?? options.fetch) !== undefined;
+  const misplaced = command.options.filter(
+    (option) =>
+      givenOptions(command).includes(option.attributeName()) &&
+      !COMMON_OPTIONS.includes(option.attributeName()) &&
+      dumpOptions().some(({ long }) => long === option.long) !== isOfDump,
+  );
+  if (misplaced.length > 0)
+    throw usageError(
+      isOfDump
+        ? "these options apply only to a repository, which is given with -f or --repository"
+        : "these options apply only to a dump",
+      misplaced.map(({ long }) => long).join(", "),
+      isOfDump ? "omit them" : "give the dump's location as the argument",
+    );
+  if (isOfDump) return await (await import("./restore-dump.ts")).restoreFromDump(backup, options);
   const signal = interruptSignal();
   const targetFlag = recoveryTargetFlag(options);
   const delivery = deliveryOf(options, targetFlag);
@@ -136,11 +156,17 @@ async function restore(options: Options): Promise<void> {
 
 export function build(): Command {
   const command = new Command("restore").description(
-    "Restore a backup into a new directory, optionally to a point in time (PITR)",
+    "Restore a backup or a dump into a new directory, optionally to a point in time (PITR)",
   );
-  for (const option of [...repositoryOptions(), deletedOption(), ...recoveryTargetOptions()])
+  for (const option of [
+    ...repositoryOptions(),
+    deletedOption(),
+    ...recoveryTargetOptions(),
+    ...dumpOptions(),
+  ])
     command.addOption(option);
   return command
+    .addArgument(backupArgument())
     .requiredOption("--to <directory>", "destination directory; it must be empty or not exist")
     .addOption(
       new Option(

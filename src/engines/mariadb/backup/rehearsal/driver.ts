@@ -1,5 +1,6 @@
 // The rehearsal drivers of MariaDB and MySQL, which share all but their servers.
 import type { RehearsalDriver } from "../../../backup/rehearsal-contract.ts";
+import { planMariadbDelivery } from "./delivery.ts";
 import { recogniseScript } from "./dump-header.ts";
 import { seedMariadbMember } from "./lab-primary.ts";
 import { loadDump } from "./load-dump.ts";
@@ -17,6 +18,7 @@ const driverOf = (product: ServerProduct): Omit<RehearsalDriver, "provision"> =>
 export const mariadbRehearsalDriver: RehearsalDriver = {
   ...driverOf(MARIADB_PRODUCT),
   provision: provisionMariadbCopy,
+  planDelivery: planMariadbDelivery,
   seedMember: seedMariadbMember,
 };
 

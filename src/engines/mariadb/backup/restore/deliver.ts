@@ -66,25 +66,34 @@ export async function deliverMariadbRestore(
       signal,
     },
   );
+  const prepared = (await currentPreparedXa(server)).map((xid) => ({
+    what: `XA transaction ${xid} is prepared and holds its locks`,
+    enable: `XA COMMIT ${xid}, or XA ROLLBACK ${xid}`,
+  }));
+  return {
+    start: await mariadbStartCommand(spec.programs, dataDirectory, isCopy),
+    disabled: [...disabled, ...prepared],
+    problems: await restoredMariadbProblems(await server.log(), settings, role),
+  };
+}
+
+/** A copy gets a port of its own. */
+export async function mariadbStartCommand(
+  programs: IsolatedMariadbSpec["programs"],
+  dataDirectory: string,
+  isCopy: boolean,
+): Promise<string> {
   const socket = join(dataDirectory, "mariadbd.sock");
   const argv = [
-    spec.programs["mariadbd"],
-    `--defaults-file=${shellQuote(optionFile)}`,
+    programs["mariadbd"],
+    `--defaults-file=${shellQuote(join(dataDirectory, RESTORED_OPTION_FILE))}`,
     `--datadir=${shellQuote(dataDirectory)}`,
     // The server resolves a relative path in its data directory.
     `--socket=${Buffer.byteLength(socket) > SOCKET_MAX_BYTES ? "mariadbd.sock" : shellQuote(socket)}`,
     ...(isCopy ? [await freePortOption()] : []),
     ...(process.getuid?.() === 0 ? [`--user=${(await foreignOwner(dataDirectory))?.uid ?? "root"}`] : []),
   ];
-  const prepared = (await currentPreparedXa(server)).map((xid) => ({
-    what: `XA transaction ${xid} is prepared and holds its locks`,
-    enable: `XA COMMIT ${xid}, or XA ROLLBACK ${xid}`,
-  }));
-  return {
-    start: argv.join(" "),
-    disabled: [...disabled, ...prepared],
-    problems: await restoredMariadbProblems(await server.log(), settings, role),
-  };
+  return argv.join(" ");
 }
 
 async function disableSideEffects(

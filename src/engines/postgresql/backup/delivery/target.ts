@@ -200,7 +200,7 @@ export function psqlCommand(
 /** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
 export function restoredStartCommand(
   directory: string,
-  { postgres, account, debian }: DeliveryTarget,
+  { postgres, account, debian }: Pick<DeliveryTarget, "postgres" | "account" | "debian">,
   settings: PostgresqlSettings,
 ): string {
   if (debian !== null) return commandOf(["pg_ctlcluster", debian.series, debian.name, "start"]);

@@ -3,6 +3,7 @@ import { recogniseBaseBackup } from "./base-backup.ts";
 import { recognisePostgresqlDump } from "./dump-contents.ts";
 import { loadPostgresqlDump } from "./load-dump.ts";
 import { provisionCopyServer } from "./provision.ts";
+import { planPostgresqlDelivery } from "./delivery.ts";
 import { servePostgresqlCopy } from "./serve.ts";
 import { verifyPageChecksums } from "./page-checksums.ts";
 
@@ -12,6 +13,7 @@ export const postgresqlRehearsalDriver: RehearsalDriver = {
   recogniseDirectory: recogniseBaseBackup,
   provision: provisionCopyServer,
   loadDump: loadPostgresqlDump,
+  planDelivery: planPostgresqlDelivery,
   verifyPages: verifyPageChecksums,
   serve: servePostgresqlCopy,
 };

@@ -1,0 +1,28 @@
+// Gives a directory that a dump is loaded into to the user who will run the server.
+import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
+import { runCommand, runCommandOk } from "../../../../platform/runtime/process.ts";
+import type { DeliveryLocation, DumpDelivery } from "../../../backup/rehearsal-contract.ts";
+import { mariadbStartCommand } from "../restore/deliver.ts";
+
+const CHOWN_WITHIN_MS = 3_600_000;
+
+export async function planMariadbDelivery(
+  { dataDirectory, programs }: DeliveryLocation,
+  signal: AbortSignal,
+): Promise<DumpDelivery> {
+  const owner = await foreignOwner(dataDirectory);
+  const { code, stdout } = await runCommand(["id", "-un", ...(owner === null ? [] : [String(owner.uid)])], {
+    signal,
+  });
+  return {
+    user: code === 0 ? stdout.trim() : "root",
+    async finish() {
+      if (owner !== null)
+        await runCommandOk(["chown", "-hR", `${owner.uid}:${owner.gid}`, "--", `${dataDirectory}/`], {
+          signal,
+          timeoutMs: CHOWN_WITHIN_MS,
+        });
+      return await mariadbStartCommand(programs, dataDirectory, false);
+    },
+  };
+}
