@@ -1175,7 +1175,7 @@ spec:
                         - pattern: ^(?:\d)
                     secretFile:
                       type: string
-                      description: The absolute path of the shared secret with which the members authenticate their public keys. If the file does not exist, `outlast install` derives it from the join token. Without a token, create it once with `outlast eastwest init`, and copy it to every member. Whoever has the secret can join the tunnel as any member.
+                      description: The absolute path of the shared secret with which the members authenticate their public keys. If `outlast install` creates the join token and this file does not exist, sites and gateways derive the secret from the token. Otherwise, create it once with `outlast eastwest init`, and copy it to every member. Whoever has the secret can join the tunnel as any member.
                       pattern: ^\/.+$
                     gatewayPods:
                       type: integer

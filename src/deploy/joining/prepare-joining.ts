@@ -30,7 +30,7 @@ import {
   writeJoinToken,
 } from "../../platform/certificates/token-directory.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { readText } from "../../platform/runtime/files/files.ts";
+import { fileSize, readText } from "../../platform/runtime/files/files.ts";
 import { INSTALL_PATHS, type InstallTarget } from "../systemd/layout.ts";
 import { accountIds, loadInstallRecord } from "../systemd/machine.ts";
 import { decideJoining, type Joining } from "./decide-joining.ts";
@@ -120,8 +120,12 @@ export async function prepareJoining(
     runningSites:
       installed === null || isTokenNew ? await findRunningSites(plan, site, identity, signal) : [],
   });
+  const yieldsTunnelSecret =
+    joining.createsToken &&
+    plan.eastWest !== undefined &&
+    (await fileSize(plan.eastWest.secretFile)) === null;
   const newToken = joining.createsToken
-    ? newJoinToken(plan.name)
+    ? newJoinToken(plan.name, { yieldsTunnelSecret })
     : isTokenNew
       ? formatJoinToken(given)
       : null;

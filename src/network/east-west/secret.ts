@@ -37,7 +37,7 @@ const unusableSecret = (path: string, reason: string): Failure => ({
   definite: true,
   what: `the tunnel's secret file is not usable: ${reason}`,
   where: path,
-  next: "create the file once with 'outlast eastwest init', and copy it to every member",
+  next: "copy the file from another member; for a new tunnel, create it once with 'outlast eastwest init', and copy it to every member",
 });
 
 /** Fails with TUNNEL_SECRET_INVALID. */

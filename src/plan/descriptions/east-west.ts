@@ -19,7 +19,7 @@ export const EAST_WEST_KEYS: KeyDescriptions = {
     "How often each member replaces its WireGuard key, at least `1m`. A member that is away learns the new keys when it returns.",
   ),
   "spec.eastWest.secretFile": keyDescription(
-    "The absolute path of the shared secret with which the members authenticate their public keys. If the file does not exist, `outlast install` derives it from the join token. Without a token, create it once with `outlast eastwest init`, and copy it to every member. Whoever has the secret can join the tunnel as any member.",
+    "The absolute path of the shared secret with which the members authenticate their public keys. If `outlast install` creates the join token and this file does not exist, sites and gateways derive the secret from the token. Otherwise, create it once with `outlast eastwest init`, and copy it to every member. Whoever has the secret can join the tunnel as any member.",
   ),
   "spec.eastWest.gatewayPods": keyDescription(
     "The number of gateway pods in each data site's Kubernetes cluster, named `gateway/SITE/INDEX` in the tunnel. Ignored on servers.",

@@ -24,7 +24,7 @@ export interface GatewayToken {
   readonly kind: "gateway";
   readonly workload: string;
   readonly pems: CertificatePems;
-  /** Present if the plan has a tunnel. */
+  /** Present if the sites' token yields the secret of the plan's tunnel. */
   readonly tunnelSecret?: string | undefined;
 }
 
@@ -46,9 +46,16 @@ export function formatJoinToken(token: JoinToken): string {
   return `${body}.${checksumOf(body)}\n`;
 }
 
+/** Begins the secret of a token that was created together with the workload's tunnel. */
+const TUNNEL_MARK = "tunnel-";
+
 /** Returns the content of a new site token's file. */
-export const newJoinToken = (workload: string): string =>
-  formatJoinToken({ kind: "site", workload, secret: newToken() + newToken() });
+export const newJoinToken = (workload: string, { yieldsTunnelSecret = false } = {}): string =>
+  formatJoinToken({
+    kind: "site",
+    workload,
+    secret: (yieldsTunnelSecret ? TUNNEL_MARK : "") + newToken() + newToken(),
+  });
 
 export const invalidJoinToken = (what: string, where: string, next: string): OutlastError =>
   definiteError("JOIN_TOKEN_INVALID", 2, what, where, next);
@@ -85,9 +92,11 @@ export async function readJoinToken(directory: string, workload: string | null):
 export const deriveSecret = ({ secret }: SiteToken, purpose: string): Buffer =>
   Buffer.from(hkdfSync("sha256", secret, "outlast", purpose, 32));
 
-/** The secret of a tunnel that was given none, as a line of its secret file. */
-export const tunnelSecretOf = (token: JoinToken): string | undefined =>
-  token.kind === "site" ? deriveSecret(token, "tunnel").toString("base64") : token.tunnelSecret;
+/** The first secret of a tunnel that was created with this token, as a line of its secret file. Any other tunnel has its own. */
+export function tunnelSecretOf(token: JoinToken): string | undefined {
+  if (token.kind === "gateway") return token.tunnelSecret;
+  return token.secret.startsWith(TUNNEL_MARK) ? deriveSecret(token, "tunnel").toString("base64") : undefined;
+}
 
 let ownToken: SiteToken | null = null;
 

@@ -143,11 +143,13 @@ test("a gateway's token reaches the sites, but cannot issue, name the store or s
 test("a gateway's token carries the sites' tunnel secret only if the plan has a tunnel", async () => {
   const { eastWest } = await loadPlan("examples/east-west.yaml");
   assert.ok(eastWest !== undefined);
-  const directories = { directory: await machine(text), caDirectory: join(root, "tunnel-ca") };
+  const withTunnel = newJoinToken(plan.name, { yieldsTunnelSecret: true });
+  const directories = { directory: await machine(withTunnel), caDirectory: join(root, "tunnel-ca") };
   const secretIn = (token: string) => tunnelSecretOf(parseJoinToken(token, plan.name, "test"));
-  const secret = secretIn(text) ?? "";
+  const secret = secretIn(withTunnel) ?? "";
   assert.ok(Array.isArray(parseTunnelSecrets(secret)));
-  assert.notEqual(secretIn(newJoinToken(plan.name)), secret);
+  assert.notEqual(secretIn(newJoinToken(plan.name, { yieldsTunnelSecret: true })), secret);
+  assert.equal(secretIn(text), undefined, "a token that was created later yields no secret");
   assert.equal(
     secretIn(await tokenForMachine({ ...directories, plan: { ...plan, eastWest } }, region)),
     secret,
