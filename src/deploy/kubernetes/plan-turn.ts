@@ -64,7 +64,7 @@ export interface ReconcileContext {
 
 export interface PlanMemory extends IdentityMemory {
   readonly writes: WriteMemory;
-  /** Whether the agents that last responded had all completed `outlast secure`. Null until one has responded. */
+  /** Whether all agents have completed `outlast secure`. Null until all have responded, or one that has not completed it. */
   isSecured: boolean | null;
   /** How the operator reaches the sites of a plan with a tunnel, as of the last turn. */
   connector: Connector;

@@ -248,7 +248,9 @@ export async function queryWorkloadStatus(
     const stages = responses.flatMap(({ status }) =>
       status.kind === "known" ? [status.value.tlsStage] : [],
     );
-    if (stages.length > 0) memory.isSecured = stages.every((stage) => stage === "secured");
+    // A silent site may be at any stage, so the last result stands until all sites respond.
+    if (stages.some((stage) => stage !== "secured")) memory.isSecured = false;
+    else if (stages.length === responses.length) memory.isSecured = true;
     // Without a status, neither a restart nor a drain replaces a pod with one that the other sites could not reach.
     if (plan.certificates === "required" && stages.some((stage) => (stage ?? "secured") !== "secured"))
       return unknownCondition(

@@ -17,7 +17,7 @@ export const ENABLE_TLS_GUIDE = "docs/how-to/kubernetes.md#enable-tls-for-an-ear
 interface SiteSecurity {
   readonly site: string;
   readonly credentials: PlanCredentials | null;
-  /** Whether the agents have completed `outlast secure`. Null if none has responded. */
+  /** Whether the agents have completed `outlast secure`. Null if that is unknown. */
   readonly isSecured: boolean | null;
 }
 
@@ -37,7 +37,7 @@ function missingTls(plan: RoutingPlan, { credentials, isSecured }: SiteSecurity)
   if (hasToken && isSecured === null)
     return unknownCondition(
       "NotChecked",
-      "no agent responds, so it is unknown whether the workload uses TLS",
+      "not every agent responds, so it is unknown whether the workload uses TLS",
     );
   const exposure =
     plan.eastWest === undefined

@@ -3,12 +3,13 @@ import type { Plan } from "../../core/plan/plan.ts";
 import type { ExternalProblem } from "./external-problems.ts";
 import type { SiteResponse } from "./site-response.ts";
 
-/** An agent of release 0.1.0 reports no stage. The tunnel encrypts everything between the sites. */
+/** An agent of release 0.1.0 reports no stage. With the key or the tunnel, only an unfinished `secure` is a problem. */
 export function clearTextProblems(plan: Plan, responses: readonly SiteResponse[]): ExternalProblem[] {
-  if (plan.certificates !== undefined || plan.eastWest !== undefined) return [];
+  if (plan.certificates === "none") return [];
+  const isEncrypted = plan.certificates === "required" || plan.eastWest !== undefined;
   return responses.flatMap(({ site, status }) => {
     const stage = status.kind === "known" ? (status.value.tlsStage ?? "clear") : null;
-    if (stage === null || stage === "secured") return [];
+    if (stage === null || stage === "secured" || (stage === "clear" && isEncrypted)) return [];
     return {
       code: "TLS_NOT_ENABLED",
       location: site,

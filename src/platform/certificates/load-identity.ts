@@ -133,13 +133,17 @@ export async function loadTlsIdentity(
   clock: Clock,
 ): Promise<void> {
   const { certificates, stageDirectory, agent } = options;
-  if (!hasStages(plan)) {
+  const recorded =
+    stageDirectory === undefined || plan.certificates === "none"
+      ? null
+      : await readRecordedStage(stageDirectory);
+  // The key does not complete a recorded stage, because only 'outlast secure' replaces the exposed secrets.
+  if (!hasStages(plan) && (recorded === null || recorded === "secured")) {
     if (!(await usesTls(plan, certificates))) return;
     const { token } = await loadCredentials(plan, options, subject, clock);
     // The record keeps the site on TLS if the key is ever removed from the plan.
     return await confirmStage(token === null ? { certificates } : options, "secured");
   }
-  const recorded = stageDirectory === undefined ? null : await readRecordedStage(stageDirectory);
   confirmedStage = recorded ?? "clear";
   setTlsStage(confirmedStage);
   // A token does not change what a site speaks that has run without one, and a bad token does not stop it.
@@ -227,7 +231,7 @@ export function reloadTlsIdentity(
   }
 
   async function stageLoop(): Promise<void> {
-    while (hasStages(plan) && !hasReachedTlsStage("secured") && !stop.signal.aborted) {
+    while (hasWorkload(plan) && !hasReachedTlsStage("secured") && !stop.signal.aborted) {
       if (!hasReachedTlsStage("accept")) await tryReload("join token", loadNewToken);
       await tryReload("TLS stage", async () => {
         if (options.agent === undefined && ownCredentials !== null)

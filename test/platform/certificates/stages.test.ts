@@ -12,7 +12,7 @@ import {
   type CertificatesOption,
   loadTlsIdentity,
 } from "../../../src/platform/certificates/load-identity.ts";
-import { readRecordedStage } from "../../../src/platform/certificates/stage-file.ts";
+import { readRecordedStage, recordStage } from "../../../src/platform/certificates/stage-file.ts";
 import {
   componentUrl,
   loadedTlsIdentity,
@@ -51,6 +51,13 @@ test("a stored token leaves a site that has run in clear text, and gives a new s
   assert.equal(await stageAtStart({ stageDirectory, agent: { hasRunBefore: true } }), "clear");
   assert.equal(await stageAtStart({ stageDirectory, agent: { hasRunBefore: false } }), "secured");
   assert.equal(await stageAtStart({ stageDirectory, agent: { hasRunBefore: true } }), "secured");
+});
+
+test("'certificates: required' does not complete an unfinished stage", async () => {
+  const options = { certificates, stageDirectory: join(root, "midway"), agent: { hasRunBefore: true } };
+  await recordStage(options.stageDirectory, "connect");
+  await loadTlsIdentity({ ...plan, certificates: "required" }, options, { site: "paris" }, clock);
+  assert.deepEqual([tlsStage(), await readRecordedStage(options.stageDirectory)], ["connect", "connect"]);
 });
 
 test("a client follows the agents, has no token to send in clear text, and uses TLS if none answers", async () => {
