@@ -24,7 +24,11 @@ export const TLS_STAGE_PATH = "/v1/tls";
 export const tlsStageSchema = z.object({ stage: z.enum(TLS_STAGES) });
 
 /** Without a stage, the request changes nothing. */
-export const securingRequestSchema = tlsStageSchema.partial();
+export const securingRequestSchema = tlsStageSchema.partial().extend({
+  /** A primary that must restart does not switch over, and does not report the restart as an obstacle. */
+  keepsPrimary: z.boolean().optional(),
+});
+export type SecuringRequest = z.infer<typeof securingRequestSchema>;
 
 export const securingProgressSchema = tlsStageSchema.extend({
   /** Why the site is not in working order at this stage, or null if it is. */

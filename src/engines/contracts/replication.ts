@@ -124,6 +124,8 @@ export interface ReplicatedMember extends ObservedMember, AsyncDisposable {
 export interface MemberSecuring {
   /** Makes the running member accept `password` besides that in its `passwordFile`. Idempotent. */
   acceptPassword(password: string, signal: AbortSignal): Promise<Outcome<unknown>>;
+  /** Makes the running member accept only the password in its `passwordFile`. Idempotent. */
+  dropOldPassword(signal: AbortSignal): Promise<Outcome<unknown>>;
   /** Returns what the site's TLS stage still calls for, or null if the member is in line with it. Changes nothing. */
   nextStep(signal: AbortSignal): Promise<SecuringStep | null>;
 }

@@ -1,7 +1,13 @@
 // Moves this site through the TLS stages at the request of 'outlast secure' (ADR 89). Every step can be repeated. The
 // agent keeps running. The site's etcd member restarts, because etcd cannot change its listeners.
 import { join } from "node:path";
-import { isStageBefore, type SecuringProgress, TLS_STAGES, type TlsStage } from "../../core/api/tls-stage.ts";
+import {
+  isStageBefore,
+  type SecuringProgress,
+  type SecuringRequest,
+  TLS_STAGES,
+  type TlsStage,
+} from "../../core/api/tls-stage.ts";
 import { orThrow } from "../../core/outcome.ts";
 import { useTlsPeerUrl } from "../../engines/etcd/cluster/enable-tls.ts";
 import { etcdListenArguments } from "../../engines/etcd/launch.ts";
@@ -26,8 +32,8 @@ export interface EngineSecuring {
   isPrimary(): boolean;
   /** Runs before the site enters `stage`. Throws if it fails. */
   prepare(stage: TlsStage, signal: AbortSignal): Promise<void>;
-  /** Why the database is not in working order at the site's stage. With `mayChange`, also takes the next step against that. */
-  obstacle(mayChange: boolean, signal: AbortSignal): Promise<string | null>;
+  /** Why the database is not in working order at the site's stage. If the request names a stage, also takes the next step against that. */
+  obstacle(request: SecuringRequest, signal: AbortSignal): Promise<string | null>;
 }
 
 export interface SecuringOptions {
@@ -50,8 +56,8 @@ export interface SecuringOptions {
 export interface Securing {
   /** False if the workload cannot change to TLS while it runs. */
   readonly isSupported: boolean;
-  /** Completes `stage`, or only reports if there is none. Throws if a step fails. */
-  advance(stage: TlsStage | undefined): Promise<SecuringProgress>;
+  /** Completes the request's stage, or only reports if there is none. Throws if a step fails. */
+  advance(request: SecuringRequest): Promise<SecuringProgress>;
 }
 
 const STEP_TIMEOUT_MS = 10_000;
@@ -85,8 +91,9 @@ export function siteSecuring(options: SecuringOptions): Securing {
     if (TLS_STAGES.indexOf(stage) > TLS_STAGES.indexOf(current) + 1)
       throw new RangeError(`the stage ${stage} cannot follow ${current}`);
     if (isStageBefore(current, stage)) {
-      if (stage === "connect") orThrow(await useTlsPeerUrl(self, voters, etcd.ports, signal));
+      // The database goes first: if it refuses, the peer URL must still match the member's listener.
       await engine?.prepare(stage, signal);
+      if (stage === "connect") orThrow(await useTlsPeerUrl(self, voters, etcd.ports, signal));
       if (stage === "secured") await replaceAgentToken();
       await recordStage(dataDirectory, stage);
       setTlsStage(stage);
@@ -99,23 +106,24 @@ export function siteSecuring(options: SecuringOptions): Securing {
     await running?.stop(MEMBER_STOP_GRACE_MS);
   }
 
-  async function obstacle(mayChange: boolean, signal: AbortSignal): Promise<string | null> {
+  async function obstacle(request: SecuringRequest, signal: AbortSignal): Promise<string | null> {
     const { pid, because, observed } = etcd.member.status();
     if (pid === null) return `the etcd member is not running: ${because}`;
     if (!(await hasCurrentListeners(pid))) return "the etcd member has not restarted yet";
     if (observed.kind !== "known") return `the etcd member does not answer: ${observed.reason}`;
     if (!observed.value.quorum) return "the etcd member has no quorum";
-    return (await engine?.obstacle(mayChange, signal)) ?? null;
+    return (await engine?.obstacle(request, signal)) ?? null;
   }
 
   return {
     isSupported: engine?.isSupported ?? true,
-    advance: (stage) =>
+    advance: (request) =>
       serially(async () => {
+        const { stage } = request;
         if (stage !== undefined) await enter(stage, AbortSignal.timeout(STEP_TIMEOUT_MS));
         return {
           stage: tlsStage(),
-          obstacle: await obstacle(stage !== undefined, AbortSignal.timeout(STEP_TIMEOUT_MS)),
+          obstacle: await obstacle(request, AbortSignal.timeout(STEP_TIMEOUT_MS)),
           isPrimary: engine?.isPrimary() ?? false,
         };
       }),

@@ -5,6 +5,7 @@ import {
   SECURING_STEP_MS,
   type SecuringProgress,
   securingProgressSchema,
+  type SecuringRequest,
   TLS_STAGE_PATH,
   TLS_STAGES,
   type TlsStage,
@@ -54,13 +55,13 @@ async function explainSilence(site: Site, cause: unknown, signal: AbortSignal): 
 /** Returns a message if the agent cannot report its progress. Throws SECURE_UNSUPPORTED (exit 4). */
 async function requestStage(
   site: Site,
-  stage: TlsStage | undefined,
+  request: SecuringRequest,
   { secret, signal }: SecuringSession,
 ): Promise<SecuringProgress | string> {
   const response = await requestJson(
     agentUrl(site) + TLS_STAGE_PATH,
     AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]),
-    { stage },
+    request,
     { authorization: `Bearer ${secret}` },
   ).catch((cause: unknown) => explainSilence(site, cause, signal));
   if (typeof response === "string") return response;
@@ -115,10 +116,10 @@ async function waitUntilClear(
 export async function secureWorkload(plan: Plan, session: SecuringSession): Promise<void> {
   const { signal, print } = session;
   const reports = new Map<string, SecuringProgress>();
-  const siteCheck = (site: Site, stage?: TlsStage): Check => [
+  const siteCheck = (site: Site, request: SecuringRequest = {}): Check => [
     site.name,
     async () => {
-      const progress = await requestStage(site, stage, session);
+      const progress = await requestStage(site, request, session);
       if (typeof progress !== "string") reports.set(site.name, progress);
       return obstacleOf(progress);
     },
@@ -160,12 +161,16 @@ export async function secureWorkload(plan: Plan, session: SecuringSession): Prom
       const [, ownObstacle] = siteCheck(site);
       const isInOrder = (await ownObstacle()) === null;
       if (isStageBefore(stage, stageAt(site)) || (isInOrder && stageAt(site) === stage)) continue;
-      // Another site may have been interrupted within its stage, and completes it only if it is asked again.
+      // Another site may have been interrupted within its stage, and completes it only if it is asked again. If that site
+      // has become the primary, its switchover waits for its own turn.
+      const keepsPrimary = stage === "accept";
       const others = plan.sites.filter((each) => each !== site);
       await waitFor(
-        others.map((each) => siteCheck(each, stageAt(each) === "clear" ? undefined : stageAt(each))),
+        others.map((each) =>
+          siteCheck(each, stageAt(each) === "clear" ? {} : { stage: stageAt(each), keepsPrimary }),
+        ),
       );
-      await waitFor([siteCheck(site, stage)]);
+      await waitFor([siteCheck(site, { stage })]);
       print(`${site.name}: ${RESULTS[stage]}`);
     }
     await waitFor(balancerChecks(stage));

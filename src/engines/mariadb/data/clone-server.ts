@@ -1,6 +1,6 @@
 // Configures and checks the server that loads a clone. It runs with the user's settings, but on an empty data directory.
 import { isAbsolute } from "node:path";
-import { done, type Outcome } from "../../../core/outcome.ts";
+import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { listDirectory } from "../../../platform/runtime/files/files.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData, runEngineTool } from "../../shared/stopped-member.ts";
@@ -40,21 +40,23 @@ const INNODB_DIRECTORY =
   /--(?:loose.)?(innodb.(?:data.home.dir|log.group.home.dir|undo.directory))=(.*?)(?= --|\s*$)/g;
 const INNODB_FILE = /^(?:ibdata|ib_logfile|undo)\d/;
 
-/** The clone and the old data would share the InnoDB files that are outside the data directory. */
-export async function refuseSharedInnodbFiles({
+/** Returns the arguments that the server reads from its option files at its next start, also from included ones. */
+export async function configuredOptions({
   installed,
   member,
   signal,
-}: ActionContext): Promise<Outcome> {
+}: ActionContext): Promise<Outcome<string>> {
   const file = `--defaults-file=${mariadbLayout(member.memberDirectory).optionFile}`;
-  const printed = await runEngineTool(
-    [mariadbBinary(installed, "mariadbd"), file, "--print-defaults"],
-    member,
-    {},
-    signal,
-  );
+  const argv = [mariadbBinary(installed, "mariadbd"), file, "--print-defaults"];
+  return mapOutcome(await runEngineTool(argv, member, {}, signal), ({ stdout }) => stdout);
+}
+
+/** The clone and the old data would share the InnoDB files that are outside the data directory. */
+export async function refuseSharedInnodbFiles(context: ActionContext): Promise<Outcome> {
+  const { member } = context;
+  const printed = await configuredOptions(context);
   if (printed.kind !== "done") return printed;
-  for (const [, name, directory = ""] of printed.value.stdout.matchAll(INNODB_DIRECTORY))
+  for (const [, name, directory = ""] of printed.value.matchAll(INNODB_DIRECTORY))
     if (isAbsolute(directory) && (await listDirectory(directory)).some((each) => INNODB_FILE.test(each)))
       return definiteFailure(
         "DATA_PRESENT",

@@ -32,7 +32,7 @@ import { changedColumnProblems } from "../data/changed-columns.ts";
 import { bootstrapMariadb, reseedMariadb, mariadbPid } from "../data/initialise.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { mariadbDrain } from "./drain.ts";
-import { applyRelayLog, followMariadbSource, reconnectMariadbStandby } from "./follow.ts";
+import { applyRelayLog, followMariadbSource } from "./follow.ts";
 import { gtidSequenceOf } from "./gtid.ts";
 import { readCleanShutdownState, readClusterIdentity, writeClusterIdentity } from "../data/identity.ts";
 import { mariadbLayout } from "../layout.ts";
@@ -45,7 +45,7 @@ import {
   receivedPositionOf,
   isMissingObjectError,
 } from "../status/member.ts";
-import { writeMariadbCertificate, writeReplicationSource } from "../config/managed-files.ts";
+import { writeReplicationSource } from "../config/managed-files.ts";
 import {
   STATUS_QUERY_TIMEOUT_MS,
   type ActionContext,
@@ -54,6 +54,8 @@ import {
 } from "./action-context.ts";
 import { restoreMariadbMember } from "../data/restore.ts";
 import { rewindMariadb } from "./rewind.ts";
+import { certificateRenewal } from "./certificate-renewal.ts";
+import { newPreemption } from "./preemption.ts";
 import { mariadbSecuring } from "./securing.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { startStandbyProgress } from "../status/standby-progress.ts";
@@ -76,8 +78,6 @@ import {
   recreateOutlastDatabase,
 } from "./primary-maintenance.ts";
 
-/** How often to check for a renewed certificate. */
-const CERTIFICATE_EVERY_MS = 10_000;
 /** Observations, actions and liveness commits run concurrently, and one of them may be waiting for a standby. */
 const CONNECTIONS_MAX = 5;
 
@@ -96,6 +96,10 @@ export function attachReplicatedMariadb(
   const unlessStalled = guardCloneStalls(member, clock);
   const hasSkippedEvents = watchSkippedEvents(member.memberDirectory);
   const orphanedAlters = watchOrphanedAlters(member, clock);
+  const preemption = newPreemption(describeMemberData(member));
+  const changeReplication = <T>(signal: AbortSignal, action: () => Promise<Outcome<T>>) =>
+    preemption.action(() => orphanedAlters.exclusively(signal, action));
+  const renewCertificate = certificateRenewal(member, unloggedConnections, clock);
   const changeAccounts = serialQueue();
   const unblockReplay = watchReplayBlockers(clock, (signal) => endReplayBlockers(connections, signal));
   /** Until then, this member's first transaction as the primary may be in its binlog but not yet in its tables. */
@@ -156,16 +160,16 @@ export function attachReplicatedMariadb(
       case "rewind":
         return await rewindMariadb(context, action);
       case "follow":
-        return await orphanedAlters.exclusively(signal, () => followMariadbSource(context, action.source));
+        return await changeReplication(signal, () => followMariadbSource(context, action.source));
       case "stop":
-        return await stop(context);
+        return await preemption.action(() => stop(context));
       case "promote":
         promotingUntilMs = Number.POSITIVE_INFINITY;
-        return await orphanedAlters
-          .exclusively(signal, () => promote(context, action.acknowledgement, userDatabases))
-          .finally(() => {
-            promotingUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
-          });
+        return await changeReplication(signal, () =>
+          promote(context, action.acknowledgement, userDatabases),
+        ).finally(() => {
+          promotingUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
+        });
       case "acknowledge":
         return await changeAccounts(() => setSemiSyncStandbys(context, action.acknowledgement));
       case "keep": {
@@ -195,18 +199,6 @@ export function attachReplicatedMariadb(
         return action satisfies never;
     }
   };
-  let certificateCheckedAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * New connections get the new certificate. The flush is not binlogged, because only the primary may write to the
-   * binlog.
-   */
-  async function renewCertificate(signal: AbortSignal): Promise<void> {
-    if (member.passwordFile === undefined || clock.nowMs() - certificateCheckedAtMs < CERTIFICATE_EVERY_MS)
-      return;
-    certificateCheckedAtMs = clock.nowMs();
-    if (await writeMariadbCertificate(member.memberDirectory))
-      await unloggedConnections.query({ text: "FLUSH LOCAL SSL" }, signal);
-  }
   return {
     async observe(signal) {
       const observation = await attached.observe(signal);
@@ -242,8 +234,16 @@ export function attachReplicatedMariadb(
     ...(member.hasUserDatabases === true
       ? {
           drain: mariadbDrain(member, attached, connections, clock),
-          securing: mariadbSecuring(contextFor, (context) =>
-            orphanedAlters.exclusively(context.signal, () => reconnectMariadbStandby(context)),
+          securing: mariadbSecuring(contextFor, (context, step) =>
+            preemption.step((preempted) => {
+              const signal = AbortSignal.any([context.signal, preempted]);
+              // Only the waits are aborted, because an abandoned statement could take effect after the action.
+              const query: typeof connections.query = (statement) =>
+                connections.query(statement, context.signal);
+              return orphanedAlters.exclusively(signal, () =>
+                step({ ...contextFor(signal), connections: { ...connections, query } }),
+              );
+            }),
           ),
         }
       : {}),

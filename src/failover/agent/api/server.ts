@@ -231,7 +231,7 @@ function addTlsStageRoutes(app: FastifyInstance, securing: Securing | undefined)
       return tlsStage() === "secured"
         ? send(reply, 200, { stage: "secured", obstacle: null })
         : send(reply, 409, { error: "this kind of workload cannot change to TLS while it runs" });
-    return await securing.advance(parsed.data.stage).then(
+    return await securing.advance(parsed.data).then(
       (progress) => send(reply, 200, progress),
       (cause: unknown) => send(reply, 503, { error: errorMessage(cause) }),
     );

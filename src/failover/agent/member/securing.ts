@@ -1,6 +1,11 @@
 // The database's part in 'outlast secure' (../securing.ts): it replaces the sites' password, restarts a server that needs it, and reports
 // whether the database is in working order.
-import { isStageBefore, SECURING_STEP_MS, type TlsStage } from "../../../core/api/tls-stage.ts";
+import {
+  isStageBefore,
+  SECURING_STEP_MS,
+  type SecuringRequest,
+  type TlsStage,
+} from "../../../core/api/tls-stage.ts";
 import { orThrow } from "../../../core/outcome.ts";
 import { type Plan, usesEnginePassword } from "../../../core/plan/plan.ts";
 import type { Engine } from "../../../engines/contracts/engine.ts";
@@ -44,6 +49,8 @@ export function engineSecuring(options: EngineSecuringOptions): EngineSecuring {
     if (stage !== "secured") return;
     const revision = await replaceExposedPassword({ storeClient, author: `${site}/securing` }, signal);
     if (replication.rotatesPassword === true) passwordRevision = revision;
+    // `status` passes as soon as the site has recorded this stage.
+    if (member.securing !== undefined && !isCold()) orThrow(await member.securing.dropOldPassword(signal));
   }
 
   function clusterObstacle(): string | null {
@@ -84,12 +91,13 @@ export function engineSecuring(options: EngineSecuringOptions): EngineSecuring {
     return "a switchover is running";
   }
 
-  async function obstacle(mayChange: boolean, signal: AbortSignal): Promise<string | null> {
+  async function obstacle(request: SecuringRequest, signal: AbortSignal): Promise<string | null> {
     const found = clusterObstacle();
     if (found !== null || isCold()) return found;
     if (member.securing === undefined) return (await replication.securingObstacle?.(spec, signal)) ?? null;
     const step = await member.securing.nextStep(signal);
-    if (step?.perform === undefined || !mayChange) return step?.obstacle ?? null;
+    if (step?.perform === undefined || request.stage === undefined) return step?.obstacle ?? null;
+    if (step.needsRestart === true && request.keepsPrimary === true && isPrimary()) return null;
     orThrow(await step.perform());
     if (step.needsRestart !== true) return step.obstacle;
     if (isPrimary()) return await switchOver();

@@ -9,6 +9,7 @@ import type { RestoreInto } from "../../../../src/engines/contracts/engine.ts";
 import { writeUserConfig } from "../../../../src/engines/mariadb/config/managed-files.ts";
 import { withMaintenanceServer } from "../../../../src/engines/mariadb/data/maintenance-server.ts";
 import { attachReplicatedMariadb } from "../../../../src/engines/mariadb/replication/actions.ts";
+import { mariadbSecuring } from "../../../../src/engines/mariadb/replication/securing.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { userOptionFile } from "../../../../src/engines/mariadb/config/user-config.ts";
@@ -18,6 +19,7 @@ import { setTlsStage } from "../../../../src/platform/certificates/tls-identity.
 import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
 import { NET } from "../../../support/loopback.ts";
 import { loadLocalEngine } from "../../local-engine.ts";
+import { providePlugins } from "../backup/model/plugins.ts";
 
 const signal = AbortSignal.timeout(250_000);
 const directory = await mkdtemp(join(tmpdir(), "outlast-securing-"));
@@ -61,9 +63,31 @@ test("a backup with the old password is restored with the current one", async ()
   assert.deepEqual(orThrow(exposed), []);
 });
 
+test("a password validation plugin is an obstacle before anything has changed", async () => {
+  setTlsStage("clear");
+  const { datadir } = mariadbLayout(memberDirectory);
+  const settings = { "plugin-dir": await providePlugins(signal), "plugin-load-add": "simple_password_check" };
+  const step = await withMaintenanceServer(
+    { installed, member, datadir, settings, clock },
+    signal,
+    async (connections) => {
+      const unused = () => assert.fail("the check needs only a connection");
+      const context = { installed, member, connections, unloggedConnections: connections, clock, signal };
+      const securing = mariadbSecuring(
+        () => ({ ...context, unlessStalled: unused, queryStatus: unused, queryReplication: unused }),
+        unused,
+      );
+      return done(await securing.nextStep(signal));
+    },
+  );
+  assert.match(orThrow(step)?.obstacle ?? "", /UNINSTALL PLUGIN simple_password_check/);
+});
+
 test("a certificate in the user's settings is an obstacle before anything has changed", async () => {
   setTlsStage("clear");
   await writeUserConfig(member);
-  await appendFile(userOptionFile(memberDirectory), "ssl_cert = /etc/mysql/server.pem\n");
+  const included = join(directory, "tls.cnf");
+  await writeFile(included, "[mariadbd]\nloose-ssl_cert = /etc/mysql/server.pem\n");
+  await appendFile(userOptionFile(memberDirectory), `!include ${included}\n`);
   assert.match((await replicated.securing?.nextStep(signal))?.obstacle ?? "", /would replace yours/);
 });
