@@ -33,6 +33,7 @@ import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { fileSize, readText } from "../../platform/runtime/files/files.ts";
 import { INSTALL_PATHS, type InstallTarget } from "../systemd/layout.ts";
 import { accountIds, loadInstallRecord } from "../systemd/machine.ts";
+import { LAB_DIRECTORY } from "../../verify/lab/disks/disks.ts";
 import { decideJoining, type Joining } from "./decide-joining.ts";
 
 export interface JoiningOptions {
@@ -95,7 +96,8 @@ export async function prepareJoining(
   const site = target.kind === "site" ? target.name : null;
   const holder = holderOf(plan, site === null ? { region: target.name } : { site });
   const now = new Date(clock.wall());
-  const installed = await installedPlanText(plan.name);
+  // A lab's agents run its plan as it is written, so that workload exists already.
+  const installed = file.startsWith(`${LAB_DIRECTORY}/`) ? planText : await installedPlanText(plan.name);
   const hasData = dataDirectory !== null && (await holdsMember(dataDirectory));
   const stored = await readJoinToken(directory, plan.name);
   const given = tokenFile === undefined ? null : await readGivenToken(tokenFile, plan, target);
