@@ -21,10 +21,11 @@ export const VERIFY_REHEARSALS_ERRORS = {
       "Repeat the command when the backup job has finished. If it is not running, find out why it stopped.",
   },
   DUMP_OMITTED: {
-    exitCodes: [],
+    exitCodes: [5],
     meaning:
-      "The newest backup lacks a dump that the one before it had. The older dump is not loaded in its place.",
-    remedy: "Check the job that takes the backups, unless that database was dropped on purpose.",
+      "A dump at the location is not part of the newest backup, and was not loaded. This is a warning, unless the dump is so recent that it may belong to that backup.",
+    remedy:
+      "Check the job that takes the backups, unless that database was dropped on purpose. Give databases with different schedules a pattern each.",
   },
   DATA_AGE_UNKNOWN: {
     exitCodes: [1, 5],

@@ -8,9 +8,9 @@ import {
 import { usageError } from "../../core/outcome.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { name as nameSchema } from "../../plan/schema/scalars.ts";
+import { withoutTimes } from "../../storage/backup/dumps/names.ts";
 import { digestOf } from "../../storage/proof/encoding.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
-import { withoutTimes } from "./inventory/series.ts";
 import type { CheckSpec, RehearsalSpec } from "./spec.ts";
 
 export interface CommandLineRehearsal {

@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import type { BackupIdentity } from "../../core/api/proof-record.ts";
 import { usageError } from "../../core/outcome.ts";
-import { failing, type Problem, warning } from "../../core/problem.ts";
+import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
 import { compareVersions } from "../../core/text/version-number.ts";
 import type { DumpHeader, DumpPart } from "../../engines/backup/rehearsal-contract.ts";
@@ -13,6 +13,7 @@ import type { DumpContext } from "../../storage/backup/dumps/contract.ts";
 import { seriesOf } from "../../storage/backup/dumps/names.ts";
 import type { ObtainedBackup } from "../../storage/backup/dumps/obtain.ts";
 import type { UnpackedDump } from "../../storage/backup/dumps/unpack.ts";
+import { summariseList } from "./report/wording.ts";
 import type { SourceSpec } from "./spec.ts";
 
 export interface DumpBackup extends DumpPart {
@@ -58,7 +59,7 @@ function partsOf(dumps: readonly UnpackedDump[], { name, dump }: SourceSpec): Du
 
 /** Pure. A file's time can show that its data is too old, but never that it is new enough. */
 export function staleDumpProblems(
-  { identity, latestMs, intervalMs }: Omit<ObtainedBackup, "dumps" | "omittedNames">,
+  { identity, latestMs, intervalMs }: Omit<ObtainedBackup, "dumps" | "omitted">,
   { maxAgeMs, rpoMs }: { readonly maxAgeMs: number | undefined; readonly rpoMs: number | null },
   nowMs: number,
 ): Problem[] {
@@ -79,6 +80,23 @@ export function staleDumpProblems(
     ),
   ];
 }
+
+/** Pure. */
+const omittedDumpProblems = (omitted: ObtainedBackup["omitted"]): Problem[] =>
+  [...Map.groupBy(omitted, ({ mayBelong }) => mayBelong)].map(([mayBelong, dumps]) => {
+    const names = summariseList(dumps.map(({ name }) => name));
+    return mayBelong
+      ? unverified(
+          "DUMP_OMITTED",
+          `recent dumps were not loaded, and may belong to the newest backup: ${names}`,
+          "repeat the command after the next whole backup, or select the dumps of one run or database with a pattern or --workload",
+        )
+      : warning(
+          "DUMP_OMITTED",
+          `the newest backup has no successor of ${names}`,
+          "check the job that takes the backups, unless that database was dropped on purpose",
+        );
+  });
 
 /** A copy of a server's files needs that very version. */
 export async function provideDumpServer(
@@ -111,7 +129,7 @@ export async function resolveDumps(
   { rpoMs, fetchMs }: { readonly rpoMs: number | null; readonly fetchMs: number },
   context: DumpContext,
 ) {
-  const { dumps, identity, latestMs, omittedNames } = obtained;
+  const { dumps, identity, latestMs, omitted } = obtained;
   const [first, ...following] = partsOf(dumps, spec);
   const [engine, otherEngine] = new Set(dumps.map((each) => each.engine));
   if (first === undefined || engine === undefined) throw new RangeError("the backup has no dump");
@@ -123,7 +141,7 @@ export async function resolveDumps(
     );
   if (spec.maxAgeMs !== undefined && latestMs === null)
     throw usageError(
-      "standard input and a fetch command do not show when a backup was written, so its age cannot be limited",
+      "standard input and a fetch command do not show when a backup without a date in its name was written, so its age cannot be limited",
       "--max-age, maxAge",
       "set dump.timeQuery and spec.objectives.rpo in a rehearsal file instead",
     );
@@ -133,13 +151,7 @@ export async function resolveDumps(
       { maxAgeMs: spec.maxAgeMs, rpoMs },
       Date.parse(context.clock.wall()) - fetchMs,
     ),
-    ...omittedNames.map((name) =>
-      warning(
-        "DUMP_OMITTED",
-        `the newest backup has no successor of ${name}`,
-        "check the job that takes the backups, unless that database was dropped on purpose",
-      ),
-    ),
+    ...omittedDumpProblems(omitted),
   ];
   // The globals do not state a version.
   const { header } = following.reduce(

@@ -75,6 +75,7 @@ function sourceOf(
     name: entry.name,
     repository: { storage, passwordFile: passwordFile === undefined ? "" : absolute(passwordFile) },
     workload: entry.workload ?? entry.name,
+    isWorkloadImplied: entry.workload === undefined,
   };
   if (!("dump" in entry))
     return { ...common, kind: "directory", path: absolute(entry.path), hosts: [], port: null, dump: {} };

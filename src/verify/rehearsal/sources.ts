@@ -184,7 +184,7 @@ async function resolveSource(
     const resolved = await resolveRepository(spec, context);
     if (resolved !== null) return resolved;
     obtained = await watchingDisk(context, async (watched) =>
-      obtain(await openSnapshotPlace(spec, spec.kind === null, watched), watched),
+      obtain(await openSnapshotPlace(spec, watched), watched),
     ).catch(asHostError(location, context));
   }
   return await resolveDumps(

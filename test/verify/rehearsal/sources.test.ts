@@ -90,7 +90,7 @@ async function obtain(
     clock,
     workDirectory,
   };
-  const place = (await openDumpPlace(source, context)) ?? (await openSnapshotPlace(source, true, context));
+  const place = (await openDumpPlace(source, context)) ?? (await openSnapshotPlace(source, context));
   const backup = await obtainNewestBackup(place, source, context);
   for (const { file } of backup.dumps)
     assert.ok((await runCommandOk(pipedInto(file, ["cat"]))).stdout === SCRIPT);
@@ -109,6 +109,10 @@ for (const [title, script, keyName] of [
   [
     "tar with xz, and a checksum inside",
     "mkdir n; cp $D n; sha256sum $D >n/SHA256SUMS; tar cJf b n; rm -r n",
+  ],
+  [
+    "a zip with backslashes, as Windows writes it",
+    String.raw`mkdir nn; cp $D nn; zip -qrDk b nn; rm -r nn; sed -i 's,NN/SHOP,NN\\SHOP,g' b.zip`,
   ],
   ["compression twice", "gzip <$D | zstd >b"],
   ["two compressed files joined", "{ head -n 9 $D | gzip; tail -n +10 $D | gzip; } >b"],
@@ -218,6 +222,14 @@ for (const [title, script, keyName, code, pattern] of [
     /does not open it/,
   ],
   ["no key", `${SYMMETRIC} <$D >b`, null, "HOST_CANNOT_TEST", /no key/],
+  [
+    "an archive with a dump and other files",
+    "mkdir uploads; cp $D s.sql; echo JFIF >uploads/a.jpg; tar cf b s.sql uploads --remove-files",
+    null,
+    "HOST_CANNOT_TEST",
+    /uploads.a.jpg/,
+  ],
+  ["random names", "cp $D s-20250101-k3Xa.sql; cp $D s-20250102-Zp0q.sql", null, "USAGE", /cannot tell/],
   ["a zip with a password", "zip -qj -P x b $D", null, "HOST_CANNOT_TEST", /encrypted/],
 ] as const)
   test(`${title} gives ${code}, and nothing is written beside the backup`, async () => {
@@ -284,6 +296,17 @@ test("a fetch command writes to its output or its directory, and a failure anywh
   await assert.rejects(fetching(failing), failsWith("HOST_CANNOT_TEST", /exited with code 9/));
 });
 
+test("the names in an archive, or of fetched files, show the backup's age and what it lacks", async () => {
+  const directory = await prepare(`for name in s-20241130 c-20241130 s-20241201; do cp $D $name.sql; done
+    tar cf b.tar *.sql --remove-files`);
+  const fetch = { command: 'tar xf b.tar -C "$OUTLAST_FETCH_DIRECTORY"', directory };
+  for (const backup of [await obtain(directory, "b.tar"), await obtain(root, "fetch", { fetch })]) {
+    assert.equal(backup.latestMs, Date.parse("2024-12-02T12:00:00Z"));
+    assert.equal(backup.intervalMs, 86_400_000);
+    assert.deepEqual(backup.omitted, [{ name: "c-20241130.sql", mayBelong: false }]);
+  }
+});
+
 test("the newest dated directory is fetched from an SFTP server", async (t) => {
   const directory = await prepare(`mkdir 2025-01-01 2025-01-02; echo old >2025-01-01/a.sql
     cp $D '2025-01-02/café "a" [1].sql'; gzip <$D | split -b 4000 - 2025-01-02/c.sql.gz.`);
@@ -323,4 +346,11 @@ test("the newest snapshots of another program's restic repository are read", asy
     "s-2024-12-02.sql",
   ]);
   assert.deepEqual(readdirSync(join(repository, "locks")), []);
+
+  await assert.rejects(names({ workload: "absent" }), failsWith("NO_BACKUP", /no snapshot has "absent"/));
+  await prepare(
+    `${restic} --host staging --stdin --stdin-filename shop.sql --time '2025-01-02 03:00:00' <$D`,
+  );
+  await assert.rejects(names({}), failsWith("USAGE", /several hosts.*staging/));
+  assert.deepEqual(await names({ workload: "staging" }), ["shop.sql"]);
 });

@@ -23,6 +23,8 @@ const TAR = [
 const LISTING = { outputMaxBytes: 256 * 2 ** 20 };
 /** unzip's exit codes for a member that it cannot decrypt or decompress. */
 const UNZIP_UNSUPPORTED = [5, 81, 82];
+/** unzip exits with 1 after any warning. Others, such as that about the first of two joined archives, mean that it has skipped data. */
+const BACKSLASH_WARNING = /^warning: .* appears to use backslashes as path separators$/;
 
 export const outsidePathError = (name: string, path: string): OutlastError =>
   definiteError(
@@ -69,7 +71,7 @@ export async function extractZip(
   const archive = path.replaceAll(/[*?[\\]/g, "\\$&");
   const options = { ...LISTING, env: { UNZIP: "", UNZIPOPT: "", ZIPINFO: "", ZIPINFOOPT: "" } };
   const { stdout: listing } = await runTool([unzip, "-Z", "-2t", archive], context, options);
-  const outside = listing.split("\n").find((member) => LEAVES_DIRECTORY.test(member));
+  const outside = listing.split("\n").find((member) => LEAVES_DIRECTORY.test(member.replaceAll("\\", "/")));
   if (outside !== undefined) throw outsidePathError(name, outside);
   const bytes = Number(/ (\d+) bytes uncompressed.*\n$/.exec(listing.slice(-200))?.[1] ?? 0);
   if (bytes > (await diskSpace(directory)).freeBytes) throw noSpaceError(context);
@@ -80,7 +82,8 @@ export async function extractZip(
       name,
       "unpack it in a fetch command",
     );
-  if (result.code !== 0) {
+  const isHarmless = result.code === 1 && BACKSLASH_WARNING.test(`${result.stderr}${result.stdout}`.trim());
+  if (result.code !== 0 && !isHarmless) {
     const stderr = `${result.stderr}${result.stdout}`
       .replace(/^\s*\[.*\]\n/, "")
       .replaceAll(`${directory}/`, "");

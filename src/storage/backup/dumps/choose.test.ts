@@ -144,15 +144,44 @@ for (const [title, location, entries, expected] of [
   ],
   ["SQLite's log is no backup", "*.db*", "a.db@2 a.db-wal@1 a.db-shm@0", "file a.db"],
   ["** matches at any depth", "**/*.sql", "x/y/s-20270108.sql s-20270107.dump", "file x/y/s-20270108.sql"],
+  [
+    "an older date in a dated directory is part of a database's name",
+    "",
+    "2027-01-07/s.sql 2027-01-08/s.sql 2027-01-08/t_20240315.sql",
+    "file 2027-01-08/s.sql, file 2027-01-08/t_20240315.sql",
+  ],
+  [
+    "so is an older date in the file's own name",
+    "",
+    "t_20240315-20270108.sql t_20240316-20270108.sql",
+    "file t_20240315-20270108.sql, file t_20240316-20270108.sql",
+  ],
+  [
+    "a database may be named logs",
+    "",
+    "logs/toc.dat logs/1.dat s/toc.dat log/job.1 old/logs/logs.sql.gz",
+    "directory logs, file old/logs/logs.sql.gz, directory s",
+  ],
+  ["a pattern without dates may match one run", "*.dump", "s.dump@2 c.dump@3", "file c.dump, file s.dump"],
+  [
+    "an unpacked copy replaces nothing",
+    "",
+    "s-20270107.sql.gz@34 s-20270108.sql.gz@10 s.sql@0",
+    "file s-20270108.sql.gz",
+  ],
+  [
+    "weekly and monthly copies are not loaded beside the newest dumps",
+    "",
+    `last/c-20270108-000001.sql last/s-20270108-000009.sql daily/c-20270108.sql daily/s-20270108.sql
+     daily/s-20270107.sql daily/s-latest.sql weekly/s-202701.sql weekly/s-202653.sql@120 monthly/s-202701.sql`,
+    "file last/c-20270108-000001.sql, file last/s-20270108-000009.sql",
+  ],
   ["nothing matches", "*.dump", "s.sql", undefined],
 ] as const)
   test(title, () => {
-    assert.equal(
-      choose(location, entries)
-        ?.items.map(({ kind, name }) => `${kind} ${name}`)
-        .join(", "),
-      expected,
-    );
+    const chosen = choose(location, entries);
+    assert.equal(chosen?.items.map(({ kind, name }) => `${kind} ${name}`).join(", "), expected);
+    assert.equal(chosen?.ambiguity ?? null, null);
   });
 
 test("the pieces are in order, and SQLite's log stays with its database", () => {
@@ -165,8 +194,57 @@ test("the pieces are in order, and SQLite's log stays with its database", () => 
 test("a series gives its longest recent interval, what the run lacks, and a bound on the data's time", () => {
   const chosen = choose("", "s-20270101.sql s-20270104.sql c-20270104.sql s-20270105.sql");
   assert.equal(chosen?.intervalMs, 72 * HOUR_MS);
-  assert.deepEqual(chosen?.omittedNames, ["c-20270104.sql"]);
+  assert.deepEqual(chosen?.omitted, [{ name: "c-20270104.sql", mayBelong: false }]);
   assert.equal(chosen?.latestMs, Date.parse("2027-01-06T12:00:00Z"));
   assert.equal(choose("", "s-20270108.sql@3")?.latestMs, NOW_MS - 3 * HOUR_MS);
   assert.equal(choose("", "s-20270101.sql")?.intervalMs, null);
+});
+
+const withUuid = (time: string, digit: number) =>
+  `2027/01/08/dump-20270108-${time}-2027011${digit}-1c2d-4e5f-8a9b-0c1d2e3f4a5b.zip`;
+
+test("names with a UUID after the time are a series", () => {
+  const chosen = choose("", ["090000", "100000", "110000"].map(withUuid).join(" "));
+  assert.deepEqual(
+    [chosen?.name, chosen?.intervalMs, chosen?.ambiguity],
+    [withUuid("110000", 2), HOUR_MS, null],
+  );
+});
+
+for (const [title, location, entries] of [
+  ["random suffixes", "", "s-20261201-k3Xa.sql s-20261202-Zp0q.sql"],
+  ["random suffixes of one morning", "", "s-20270108-0900-k3Xa.sql s-20270108-1000-Zp0q.sql"],
+  ["UUIDs of one run", "", ["020000", "020005"].map(withUuid).join(" ")],
+  ["numbers that may be shards", "*.dump", "shard1.dump@3 shard2.dump@2"],
+  ["undated names of different nights", "*.dump", "s.dump@2 c.dump@74"],
+] as const)
+  test(`${title} are ambiguous`, () => assert.match(choose(location, entries)?.ambiguity ?? "", /\.\w+/));
+
+test("what is left out is listed, with whether it may belong to the newest backup", () => {
+  const omitted = (entries: string) =>
+    choose("", entries)?.omitted.map((each) => `${each.name} ${each.mayBelong}`);
+  assert.deepEqual(
+    omitted(
+      "g-20270108-0200.sql c-20270108-0200.sql s-20270108-0200.sql s-20270108-1000.sql s-20270108-1010.sql",
+    ),
+    ["g-20270108-0200.sql true", "c-20270108-0200.sql true"],
+  );
+  assert.deepEqual(omitted("s-20270107.sql s-20270108.sql c-20261201.sql old.sql@99 s-latest.sql"), [
+    "c-20261201.sql false",
+    "old.sql false",
+  ]);
+  assert.deepEqual(omitted("s-20261201.sql@900 s.sql@2"), ["s.sql true"]);
+});
+
+test("backups that are kept longer do not lengthen the interval", () => {
+  const intervalHours = (days: string) =>
+    (choose("", days.replaceAll(/\d+/g, "s-202612$&.sql"))?.intervalMs ?? 0) / HOUR_MS;
+  assert.equal(intervalHours("01 08 15 22 27 28 29"), 24);
+  assert.equal(intervalHours("01 08 15 22"), 168);
+  assert.equal(intervalHours("17 18 21 22"), 72);
+});
+
+test("a dated directory is as old as its dumps, if all of them have an older date", () => {
+  assert.equal(choose("", "2027-01-08/s-20261201.sql")?.latestMs, Date.parse("2026-12-02T12:00:00Z"));
+  assert.equal(choose("", "2027-01-08/s.sql 2027-01-08/t_20240315.sql")?.latestMs, NOW_MS);
 });

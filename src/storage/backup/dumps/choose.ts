@@ -3,65 +3,15 @@
 // Names that differ only in their date are a series. The backup is the newest of each series, if it belongs to the same run as the
 // newest of all. Nothing about a file's contents is considered, so a bad backup is never passed over for an older one.
 import { type BackupItem, backupItems, type StoredEntry } from "./items.ts";
-import { dateInName, seriesOf } from "./names.ts";
+import { DAY_MS, dateInName, hasUuid, latestMsInName, seriesOf } from "./names.ts";
 import type { NamePattern } from "./pattern.ts";
-
-export interface SeriesMember {
-  readonly series: string;
-  readonly timeMs: number;
-}
+import { INTERVAL_MIN_MS, type NewestRun, newestRun, type SeriesMember } from "./run.ts";
 
 /** A file or directory that a backup job wrote in one run. */
 interface Candidate extends SeriesMember {
-  readonly name: string;
   readonly items: readonly BackupItem[];
   readonly isDated: boolean;
   readonly modifiedMs: number;
-  /** The data cannot be newer than this. */
-  readonly latestMs: number;
-}
-
-export interface NewestRun<Member> {
-  readonly members: readonly Member[];
-  /** The newest member of each series that the previous run had, and this one lacks. */
-  readonly omitted: readonly Member[];
-  /** The longest of the recent intervals between runs; null if there is no series. */
-  readonly intervalMs: number | null;
-}
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
-/** Enough to include a weekend without nightly backups. */
-const RECENT_INTERVALS = 6;
-/** Files that are closer together were written by one run. */
-const INTERVAL_MIN_MS = 600_000;
-
-/** Of members with the same time, the earlier in the list wins. */
-export function newestRun<Member extends SeriesMember>(members: readonly Member[]): NewestRun<Member> {
-  const all = [
-    ...Map.groupBy(
-      members.toSorted((a, b) => b.timeMs - a.timeMs),
-      ({ series }) => series,
-    ).values(),
-  ];
-  const intervalsOf = (series: readonly Member[]) =>
-    series
-      .slice(1)
-      .map(({ timeMs }, index) => (series[index]?.timeMs ?? 0) - timeMs)
-      .filter((ms) => ms > 0)
-      .slice(0, RECENT_INTERVALS);
-  const newestMs = all[0]?.[0]?.timeMs ?? 0;
-  const [lastIntervalMs = DAY_MS] = intervalsOf(all[0] ?? []);
-  const within = (ms: number) => all.filter(([newest]) => newestMs - (newest?.timeMs ?? 0) < ms);
-  const current = within(Math.min(lastIntervalMs, DAY_MS) / 2);
-  const longestMs = Math.max(0, ...current.flatMap(intervalsOf));
-  return {
-    members: current.flatMap((series) => series.slice(0, 1)),
-    omitted: within(1.5 * lastIntervalMs).flatMap((series) =>
-      current.includes(series) ? [] : series.slice(0, 1),
-    ),
-    intervalMs: longestMs < INTERVAL_MIN_MS ? null : longestMs,
-  };
 }
 
 const newestModifiedMs = (entries: readonly StoredEntry[]): number =>
@@ -85,10 +35,54 @@ function candidatesOf(items: readonly BackupItem[], pattern: NamePattern, nowMs:
         series: seriesOf(name),
         timeMs: namedMs < nowMs + DAY_MS ? namedMs : modifiedMs,
         modifiedMs,
-        latestMs: Math.min(modifiedMs, date?.latestMs ?? modifiedMs),
       };
     })
     .toSorted((a, b) => b.modifiedMs - a.modifiedMs);
+}
+
+/** A number or UUID in a name may tell runs apart, or the shards of one run. Only the times can show which. */
+function possibleShardOf(member: Candidate, candidates: readonly Candidate[]): Candidate | undefined {
+  const { name, series, timeMs, isDated } = member;
+  if (isDated && !hasUuid(name)) return undefined;
+  const stemOf = (text: string) => (isDated ? text : seriesOf(text));
+  const others = candidates.filter((each) => each.series === series && stemOf(each.name) !== stemOf(name));
+  const isOneRun = !isDated && others.every((each) => timeMs - each.timeMs < DAY_MS / 2);
+  return others.find((each) => isOneRun || timeMs - each.timeMs < INTERVAL_MIN_MS);
+}
+
+/** Until a name recurs, what follows its time may be a database's name or a random suffix. */
+function possiblePredecessorOf(
+  { name, timeMs }: Candidate,
+  run: NewestRun<Candidate>,
+): Candidate | undefined {
+  const prefix = dateInName(name)?.prefix;
+  if (run.intervalMs !== null || prefix === undefined) return undefined;
+  return run.members.find(
+    (each) =>
+      timeMs - each.timeMs >= INTERVAL_MIN_MS &&
+      each.name.startsWith(prefix) &&
+      dateInName(each.name)?.prefix === prefix,
+  );
+}
+
+function runOf(candidates: readonly Candidate[]): NewestRun<Candidate> {
+  const run = newestRun(candidates);
+  const [doubt = null] = run.members.flatMap((member) => {
+    const other = possibleShardOf(member, candidates) ?? possiblePredecessorOf(member, run);
+    return other === undefined
+      ? []
+      : `${other.name} and ${member.name} may be two backups of one database, or two parts of one backup`;
+  });
+  return { ...run, ambiguity: run.ambiguity ?? doubt };
+}
+
+/** "daily/shop-20270108.sql" is a copy of "last/shop-20270108-020000.sql", not a run at midnight. */
+function withoutDailyCopies(dated: readonly Candidate[]): Candidate[] {
+  const dayOf = ({ series, timeMs }: Candidate) => `${Math.floor(timeMs / DAY_MS)} ${series}`;
+  const timed = new Set(dated.filter(({ timeMs }) => timeMs % DAY_MS > 0).map(dayOf));
+  return dated.filter(
+    (each) => !(/daily/i.test(each.name) && each.timeMs % DAY_MS === 0 && timed.has(dayOf(each))),
+  );
 }
 
 function chooseCandidates(candidates: readonly Candidate[], pattern: NamePattern): NewestRun<Candidate> {
@@ -97,31 +91,44 @@ function chooseCandidates(candidates: readonly Candidate[], pattern: NamePattern
   );
   if (dated.length === 0)
     return pattern.hasWildcards
-      ? newestRun(undated.map((candidate) => ({ ...candidate, series: "" })))
-      : { members: undated, omitted: [], intervalMs: null };
-  const run = newestRun(dated);
-  // A name without a date is overwritten by each run, as "globals.sql" is. It may also be a link to the newest of a series.
-  const startMs = Math.min(...run.members.map(({ modifiedMs }) => modifiedMs));
-  const overwritten = undated.filter(({ series, modifiedMs }) => {
-    const rival = run.members.find((member) => member.series === series);
-    if (rival !== undefined) return modifiedMs > rival.modifiedMs + HOUR_MS;
-    return (
-      series !== (pattern.hasWildcards ? "" : seriesOf(pattern.text)) && modifiedMs > startMs - DAY_MS / 2
-    );
+      ? runOf(undated.map((each) => ({ ...each, series: each.series.replace(/\d+(?=\D*$)/, "") })))
+      : { members: undated, omitted: [], intervalMs: null, ambiguity: null };
+  const run = runOf(withoutDailyCopies(dated));
+  const times = run.members.map(({ modifiedMs }) => modifiedMs);
+  // A name without a date is a copy of a dated dump or a link to one, or else each run overwrites it, as it does "globals.sql".
+  const datedSeries = new Set([
+    pattern.hasWildcards ? "" : seriesOf(pattern.text),
+    ...dated.flatMap(({ series, items }) => [series, ...items.map(({ name }) => seriesOf(name))]),
+  ]);
+  const {
+    copies = [],
+    overwritten = [],
+    old = [],
+  } = Object.groupBy(undated, ({ series, modifiedMs }) => {
+    if (datedSeries.has(series)) return "copies";
+    return modifiedMs > Math.min(...times) - DAY_MS / 2 ? "overwritten" : "old";
   });
-  const kept = run.members.filter(({ series }) => !overwritten.some((each) => each.series === series));
-  return { ...run, members: [...kept, ...overwritten] };
+  // If the dated dumps have stopped, the job may now write the name without a date.
+  const newer = copies.filter(({ modifiedMs }) => modifiedMs > Math.max(...times) + DAY_MS);
+  return {
+    ...run,
+    members: [...run.members, ...overwritten],
+    omitted: [
+      ...run.omitted,
+      ...[...newer, ...old].map((each) => ({ name: each.name, mayBelong: newer.includes(each) })),
+    ],
+  };
 }
 
-export interface ChosenBackup {
+export interface ChosenBackup extends Omit<NewestRun<unknown>, "members"> {
   readonly name: string;
   readonly items: readonly BackupItem[];
   /** When its last file was written. */
   readonly modifiedMs: number;
   /** The data of its oldest dump cannot be newer than this. */
   readonly latestMs: number;
-  readonly omittedNames: readonly string[];
-  readonly intervalMs: number | null;
+  /** The same by the names alone. Infinite if they have no date. */
+  readonly namedLatestMs: number;
 }
 
 /** Returns null if nothing in the listing can be a backup. */
@@ -130,15 +137,21 @@ export function chooseNewestBackup(
   pattern: NamePattern,
   nowMs: number,
 ): ChosenBackup | null {
-  const run = chooseCandidates(candidatesOf(backupItems(listing, pattern), pattern, nowMs), pattern);
-  const members = run.members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const candidates = candidatesOf(backupItems(listing, pattern), pattern, nowMs);
+  const { members: unsorted, ...run } = chooseCandidates(candidates, pattern);
+  const members = unsorted.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   if (members.length === 0) return null;
+  const times = members.map(({ modifiedMs }) => modifiedMs);
+  // In a dated directory, an older date beside newer dumps is part of a database's name.
+  const namedLatestMs = Math.min(
+    ...members.map(({ items }) => items.reduce((ms, { name }) => Math.max(ms, latestMsInName(name)), 0)),
+  );
   return {
+    ...run,
     name: members.map(({ name }) => name).join(", "),
     items: members.flatMap(({ items }) => items),
-    modifiedMs: Math.max(...members.map(({ modifiedMs }) => modifiedMs)),
-    latestMs: Math.min(...members.map(({ latestMs }) => latestMs)),
-    omittedNames: run.omitted.map(({ name }) => name),
-    intervalMs: run.intervalMs,
+    modifiedMs: Math.max(...times),
+    latestMs: Math.min(namedLatestMs, ...times),
+    namedLatestMs,
   };
 }

@@ -10,6 +10,8 @@ export interface DumpSource {
   readonly repository: RepositorySpec;
   /** Selects the snapshots of a restic repository by tag, host or file name. */
   readonly workload: string | null;
+  /** The workload is only the name of a rehearsal file's entry. If it selects no snapshot, all are considered. */
+  readonly isWorkloadImplied?: boolean | undefined;
   /** A shell command, and the directory in which it runs. */
   readonly fetch?: { readonly command: string; readonly directory: string } | undefined;
   /** An age identity, a GPG secret key or a GPG passphrase. */

@@ -1,6 +1,13 @@
 // Groups the files of a listing into the things that can be dumps: a file, the pieces of a split file, or a dump's directory. Pure.
 import { basename } from "node:path";
-import { dateInName, isAuxiliary, splitPieceOf, withoutCompanionSuffix, withoutUploadMark } from "./names.ts";
+import {
+  dateInName,
+  isAuxiliary,
+  isHidden,
+  splitPieceOf,
+  withoutCompanionSuffix,
+  withoutUploadMark,
+} from "./names.ts";
 import { leadingPaths, type NamePattern } from "./pattern.ts";
 
 export interface StoredEntry {
@@ -88,7 +95,7 @@ export function backupItems(listing: readonly StoredEntry[], pattern: NamePatter
   const items = [...byDirectory].flatMap(([name, entries]): BackupItem[] => {
     if (name === undefined)
       return fileItems(entries.filter((each) => !each.isDirectory && !isIgnored(each.name)));
-    if (isIgnored(name)) return [];
+    if (isHidden(name.slice(typed))) return [];
     return [
       {
         name: withoutUploadMark(name),

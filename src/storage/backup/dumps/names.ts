@@ -3,11 +3,15 @@
 const EXTENSIONS =
   "sql|psql|pgsql|dump|dmp|pgdump|backup|bak|custom|archive|db|sqlite3?|tar|tgz|zip|gz|zstd?|bz2|xz|lz4|gpg|pgp|asc|age";
 const TRAILING_EXTENSIONS = new RegExp(`(?:\\.(?:${EXTENSIONS}))+$`, "i");
-/** Checksums, signatures, logs, notes and markers. Hidden files and those of Windows and macOS. */
+const DUMP_EXTENSION = /\.(?:p?g?sql|dump|dmp|pgdump|backup|archive|sqlite3?)(?:\.\w+)*$/i;
+/** Hidden files, and those of macOS and of the file system. */
+const HIDDEN = /(?:^|\/)(?:\.|(?:__MACOSX|lost\+found)(?:\/|$))/;
+const LOG_DIRECTORY = /(?:^|\/)logs?(?:\/|$)/;
+/** Checksums, signatures, logs, notes and markers. */
 const AUXILIARY = [
   /\.(?:md5|sha\d*|b2|b3|cksum|checksums?|crc|sfv|sig|minisig|log|err|out|txt|md|json|ya?ml|html|ini|cnf|conf|info|meta|lst|list|manifest|sh|lock|pid|ok|done|status)(?:sums?)?(?:\.\d{1,2})?(?:\.gz)?$/i,
   /(?:^|\/)(?:(?:md5|sha\d*|b2|check)sums?(?:\.\w+)?|readme|manifest|_?success|done|log|thumbs\.db)$/i,
-  /(?:^|\/)(?:\.|(?:logs?|__MACOSX|lost\+found)(?:\/|$))/,
+  HIDDEN,
   /-shm$/,
 ];
 const UPLOAD_SUFFIX =
@@ -18,8 +22,14 @@ const RSYNC_NAME = new RegExp(`(?<=^|/)\\.([^/_][^/]*\\.(?:${EXTENSIONS}))\\.\\w
 export const withoutUploadMark = (name: string): string =>
   name.replace(UPLOAD_SUFFIX, "").replace(RSYNC_NAME, "$1");
 
+export const isHidden = (name: string): boolean => HIDDEN.test(withoutUploadMark(name));
+export const isNamedAsDump = (name: string): boolean => DUMP_EXTENSION.test(withoutUploadMark(name));
+export const hasBackupExtension = (name: string): boolean => TRAILING_EXTENSIONS.test(name);
+
+/** A database may be named "logs". */
 export const isAuxiliary = (name: string): boolean =>
-  AUXILIARY.some((each) => each.test(withoutUploadMark(name)));
+  AUXILIARY.some((each) => each.test(withoutUploadMark(name))) ||
+  (LOG_DIRECTORY.test(name) && !isNamedAsDump(name));
 
 /** SQLite keeps committed transactions in such a file beside the database. */
 export const COMPANION_SUFFIXES = ["-wal", "-journal"] as const;
@@ -43,48 +53,96 @@ export function splitPieceOf(
   return first === undefined ? null : { stem, index: Number(digits) - first };
 }
 
-const YEAR_FIRST =
-  /(?<!\d)(20\d\d)[-_./]?(0[1-9]|1[0-2])[-_./]?(0[1-9]|[12]\d|3[01])(?:(?:T|[-_. /]{0,2})([01]\d|2[0-3])(?:[-_:.h]?([0-5]\d)(?:[-_:.m]?([0-5]\d))?)?[msZ]?)?(?!\d)/;
-const MONTH = "(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)";
-/** These mark a series, but only the files' times order it: day and month in an unknown order, seconds since 1970, and weekdays. */
-const OTHER_DATES = [
-  String.raw`(?<!\d)(?:(?:\d\d|${MONTH})[-_.]?(?:\d\d|${MONTH})[-_.]?20\d\d|20\d\d[-_.]?${MONTH}[-_.]?\d\d)(?:[-_. T]\d\d(?:[-_:.h]?\d\d){1,2})?(?!\d)`,
-  String.raw`(?<!\d)1[5-9]\d{8}(?:\d{3})?(?!\d)`,
-  "(?<![a-z])(?:(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?![a-z])",
-];
-const DATES = new RegExp([YEAR_FIRST.source, ...OTHER_DATES].join("|"), "gi");
+const MONTH_NAME =
+  "jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:tember)?|oct(?:ober)?|nov(?:ember)?|dec(?:ember)?";
+const MONTH = "0[1-9]|1[0-2]";
+const DAY = String.raw`0[1-9]|[12]\d|3[01]`;
+const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/i;
+/** PG Back Web adds a UUID to the seconds. */
+const SECOND = String.raw`[-_:.m]?(?<second>[0-5]\d)(?:\.\d{3,9})?(?:[-_]${UUID.source})?`;
+const TIME = String.raw`(?<time>[-_.T /]{0,3}(?<hour>[01]\d|2[0-3])(?:[-_:.h]?(?<minute>[0-5]\d)(?:${SECOND})?)?[msZ]?)`;
+const YEAR_FIRST = String.raw`(?<year>20\d\d)[-_./]?(?<month>${MONTH})[-_./]?(?<day>${DAY})`;
+/** These mark a series, but only the files' times order it. So do seconds since 1970, and weekdays. */
+const OTHER_ORDERS = [
+  [String.raw`20\d\d`, MONTH_NAME, DAY],
+  [DAY, `${MONTH}|${MONTH_NAME}`, String.raw`20\d\d`],
+  [`${MONTH}|${MONTH_NAME}`, DAY, String.raw`20\d\d`],
+].map((parts) => parts.map((part) => `(?:${part})`).join("[-_./]?"));
+const UNIX_TIME = String.raw`1[5-9]\d{8}(?:\d{3})?`;
+const WEEKDAY =
+  "(?<![a-z])(?:(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?![a-z])";
+const DATES = new RegExp(
+  String.raw`(?<!\d)(?:(?:${[YEAR_FIRST, ...OTHER_ORDERS].join("|")})${TIME}?|${UNIX_TIME})(?!\d)|${WEEKDAY}`,
+  "gi",
+);
 /** Copies of one series, which are kept for different times. */
-const RETENTION_WORDS = /(?<![a-z])(?:hourly|daily|weekly|monthly|yearly|last|latest|current)(?![a-z])/gi;
-const DAY_MS = 86_400_000;
+const RETENTION_WORDS =
+  /(?<![a-z])(?:hourly|daily|weekly|monthly|yearly|last|latest|current|week[-_.]?\d\d?(?!\d))(?![a-z])/gi;
+/** The year with the week or month of such a copy. */
+const RETENTION_PERIOD = /(?<=(?:weekly|monthly).*)(?<!\d)20\d\d[-_.]?W?[0-5]\d(?!\d)/gi;
+export const DAY_MS = 86_400_000;
 
-export interface NameDate {
-  /** The path up to the end of the component with the last date. */
-  readonly path: string;
-  /** Read as UTC. Null unless the year comes first. */
-  readonly timeMs: number | null;
-  /** The latest time that the name can mean, in any time zone. */
-  readonly latestMs: number | null;
+function datesIn(name: string) {
+  return [...name.matchAll(DATES)].map(({ 0: text, index: start, groups = {} }) => {
+    const { year, month, day, time = "", hour = "00", minute, second = "00" } = groups;
+    const timeMs =
+      year === undefined ? null : Date.parse(`${year}-${month}-${day}T${hour}:${minute ?? "00"}:${second}Z`);
+    const end = start + text.length;
+    // Two digits after a date may be a counter instead of an hour.
+    const certainEnd = minute === undefined ? end - time.length : end;
+    return { start, end, certainEnd, timeMs, dayMs: Math.floor((timeMs ?? 0) / DAY_MS) * DAY_MS };
+  });
 }
 
+/** The latest time that the last date in a name can mean, in any time zone. Infinite unless its year comes first. */
+export const latestMsInName = (name: string): number =>
+  (datesIn(name).findLast(({ timeMs }) => timeMs !== null)?.dayMs ?? Number.POSITIVE_INFINITY) + 1.5 * DAY_MS;
+
+export interface NameDate {
+  /** The path up to the end of the component with the date. */
+  readonly path: string;
+  /** The path before the date. */
+  readonly prefix: string;
+  /** Read as UTC. Null unless the year comes first. */
+  readonly timeMs: number | null;
+}
+
+/** Of several dates, the backup's is the last one of the newest day. */
 export function dateInName(name: string): NameDate | null {
-  const dates = [...name.matchAll(DATES)];
-  const date = dates.findLast(([, year]) => year !== undefined) ?? dates.at(-1);
+  const date = datesIn(name)
+    .toSorted((a, b) => a.dayMs - b.dayMs)
+    .at(-1);
   if (date === undefined) return null;
-  const end = name.indexOf("/", date.index + date[0].length);
-  const path = end < 0 ? name : name.slice(0, end);
-  const [, year, month, day, hour, minute = "00", second = "00"] = date;
-  if (year === undefined) return { path, timeMs: null, latestMs: null };
-  const timeMs = Date.parse(`${year}-${month}-${day}T${hour ?? "00"}:${minute}:${second}Z`);
-  // What follows the date may be a counter instead of an hour, so the whole day is allowed.
-  return { path, timeMs, latestMs: (Math.floor(timeMs / DAY_MS) + 1.5) * DAY_MS };
+  const end = name.indexOf("/", date.end);
+  return {
+    path: end < 0 ? name : name.slice(0, end),
+    prefix: name.slice(0, date.start),
+    timeMs: date.timeMs,
+  };
+}
+
+export const hasUuid = (name: string): boolean => UUID.test(name);
+
+/** Equal for the locations of two nights' backups. Other digits stay, because they tell shards, tenants and ports apart. */
+export const withoutTimes = (text: string): string =>
+  datesIn(text).reduceRight(
+    (rest, { start, certainEnd }) => `${rest.slice(0, start)}*${rest.slice(certainEnd)}`,
+    text,
+  );
+
+/** An older date in the file's own name belongs to its database, as in "2027-01-08/tenant_20240315.sql". */
+function withoutBackupDates(name: string): string {
+  const dates = datesIn(name);
+  const newestMs = Math.max(...dates.map(({ dayMs }) => dayMs));
+  return dates
+    .filter(({ start, timeMs }) => start < name.lastIndexOf("/") || (timeMs ?? newestMs) >= newestMs - DAY_MS)
+    .reduceRight((rest, { start, end }) => rest.slice(0, start) + rest.slice(end), name);
 }
 
 /** The name without dates and extensions, which the successive dumps of one database share. */
 export const seriesOf = (name: string): string =>
-  name
-    .replace(/[._-]?(?:part[._-]?)?$/i, "")
-    .replace(TRAILING_EXTENSIONS, "")
-    .replaceAll(DATES, "")
+  withoutBackupDates(name.replace(/[._-]?(?:part[._-]?)?$/i, "").replace(TRAILING_EXTENSIONS, ""))
+    .replaceAll(RETENTION_PERIOD, "")
     .replaceAll(RETENTION_WORDS, "")
     .split("/")
     .map((component) => component.replaceAll(/^[-_. ]+|[-_. ]+$/g, ""))

@@ -14,10 +14,10 @@ import type { DumpContext, DumpPlace, DumpSource } from "./contract.ts";
 import type { StoredEntry } from "./items.ts";
 import { STANDARD_INPUT } from "./location.ts";
 import type { SnapshotPlace } from "./restic-store.ts";
-import { newWorkDirectory, noSpaceError } from "./tools.ts";
+import { ambiguousBackupError, newWorkDirectory, noSpaceError } from "./tools.ts";
 import { requireWholeItems, unfinishedBackupError, type UnpackedDump, unpackItems } from "./unpack.ts";
 
-export interface ObtainedBackup extends Pick<ChosenBackup, "intervalMs" | "omittedNames"> {
+export interface ObtainedBackup extends Pick<ChosenBackup, "intervalMs" | "omitted"> {
   /** The size and the checksum are those of the files as they are stored. Standard input and a fetch command have no time. */
   readonly identity: BackupIdentity;
   /** The data cannot be newer than this, but it can be any amount older. Null if even that is unknown. */
@@ -73,6 +73,12 @@ export async function obtainNewestBackup(
       "check the location, and the job that takes the backups",
     );
   requireWholeItems(chosen.items);
+  if (chosen.ambiguity !== null)
+    throw ambiguousBackupError(
+      chosen.ambiguity,
+      location,
+      "name the file, or give a pattern that matches the dumps of one database; a directory without dates is loaded whole",
+    );
   // The name of an object can be anything.
   const outside = chosen.items
     .flatMap(({ entries }) => entries)
@@ -98,14 +104,24 @@ export async function obtainNewestBackup(
   );
   if (store.showsUnfinishedFiles) await requireUnchanged(chosen, place, listedMs, context);
 
-  // A command's output is always new, however old the backup is.
+  const inArchives: ChosenBackup[] = [];
+  const dumps = await unpackItems(chosen.items, root, name, { ...context, source, depth: 0, inArchives });
+  const levels = [chosen, ...inArchives];
+
+  // A command's output is always new, however old the backup is. The times in an archive are often unset, so only its names count.
   const hasTime = source.fetch === undefined && location !== STANDARD_INPUT;
+  const latestMs = Math.min(
+    ...(hasTime ? [chosen.latestMs] : []),
+    ...levels.map((each) => each.namedLatestMs),
+  );
   return {
     identity: { name, time: hasTime ? new Date(chosen.modifiedMs).toISOString() : null, bytes, checksum },
-    latestMs: hasTime ? chosen.latestMs : null,
-    intervalMs: chosen.intervalMs ?? run?.intervalMs ?? null,
-    omittedNames: [...chosen.omittedNames, ...(run?.omitted.map(({ series }) => series) ?? [])],
-    dumps: await unpackItems(chosen.items, root, name, { ...context, source, depth: 0 }),
+    latestMs: Number.isFinite(latestMs) ? latestMs : null,
+    intervalMs:
+      [chosen, run, ...inArchives].find((each) => each !== null && each.intervalMs !== null)?.intervalMs ??
+      null,
+    omitted: [...levels, run].flatMap((each) => each?.omitted ?? []),
+    dumps,
   };
 }
 

@@ -9,12 +9,12 @@ import { provideRestic } from "../repository/restic-binary.ts";
 import { type ResticCalls, resticCalls } from "../repository/restic-calls.ts";
 import { listResticSnapshots } from "../repository/restic-listing.ts";
 import { tokenPassword } from "../repository/token-password.ts";
-import { type NewestRun, newestRun, type SeriesMember } from "./choose.ts";
 import type { DumpContext, DumpPlace, DumpSource } from "./contract.ts";
 import type { StoredEntry } from "./items.ts";
 import { seriesOf } from "./names.ts";
 import { namePattern } from "./pattern.ts";
-import { TRANSFER_WITHIN_MS } from "./tools.ts";
+import { type NewestRun, newestRun, SAME_NIGHT_MS, type SeriesMember } from "./run.ts";
+import { ambiguousBackupError, TRANSFER_WITHIN_MS } from "./tools.ts";
 
 const LISTING = { outputMaxBytes: 256 * 2 ** 20, timeoutMs: 3_600_000 };
 
@@ -27,6 +27,7 @@ const nodeSchema = z.object({
 
 export interface Snapshot extends SeriesMember {
   readonly id: string;
+  readonly hostname: string;
 }
 
 export interface SnapshotPlace extends DumpPlace {
@@ -48,10 +49,20 @@ async function listSnapshot(
   });
 }
 
-/** With `needsWorkload`, it is an error if the workload selects no snapshot. */
+/** Pure. Two hosts that back up the same path hide each other. A renamed host does not, nor do containers that each take one snapshot. */
+function hostAmbiguityOf({ name, series, hostname }: Snapshot, snapshots: readonly Snapshot[]): string[] {
+  const same = snapshots.filter((each) => each.series === series);
+  if (same.length > 2 && new Set(same.map((each) => each.hostname)).size === same.length) return [];
+  const firstMs = same.reduce(
+    (ms, each) => (each.hostname === hostname ? Math.min(ms, each.timeMs) : ms),
+    Number.POSITIVE_INFINITY,
+  );
+  const hosts = new Set(same.flatMap((each) => (each.timeMs > firstMs - SAME_NIGHT_MS ? each.hostname : [])));
+  return hosts.size > 1 ? [`${name} comes from several hosts: ${[...hosts].join(", ")}`] : [];
+}
+
 export async function openSnapshotPlace(
-  { repository, workload, snapshotPath = "" }: DumpSource,
-  needsWorkload: boolean,
+  { repository, workload, isWorkloadImplied = false, snapshotPath = "" }: DumpSource,
   context: DumpContext,
 ): Promise<SnapshotPlace> {
   const { env, signal, workDirectory } = context;
@@ -74,7 +85,7 @@ export async function openSnapshotPlace(
   const selected = all.filter(({ labels, hostname, paths }) =>
     [...labels, hostname, ...paths.map((path) => seriesOf(basename(path)))].includes(workload ?? ""),
   );
-  if (selected.length === 0 && workload !== null && needsWorkload)
+  if (selected.length === 0 && workload !== null && !isWorkloadImplied)
     throw definiteError(
       "NO_BACKUP",
       1,
@@ -82,13 +93,21 @@ export async function openSnapshotPlace(
       calls.where,
       "list them with 'restic snapshots'",
     );
-  const run = newestRun(
-    (selected.length > 0 ? selected : all).map(({ id, time, paths }) => ({
-      id,
-      series: paths.map(seriesOf).join(),
-      timeMs: Date.parse(time),
-    })),
-  );
+  const considered = (selected.length > 0 ? selected : all).map(({ id, time, paths, hostname }) => ({
+    id,
+    hostname,
+    name: paths.join(", "),
+    series: paths.map(seriesOf).join(),
+    timeMs: Date.parse(time),
+  }));
+  const run = newestRun(considered);
+  const ambiguity = run.ambiguity ?? run.members.flatMap((each) => hostAmbiguityOf(each, considered))[0];
+  if (ambiguity !== undefined)
+    throw ambiguousBackupError(
+      ambiguity,
+      calls.where,
+      "select the snapshots by tag, host or file name, with --workload or workload",
+    );
   const snapshotOf = new Map<string, string>();
   return {
     run,

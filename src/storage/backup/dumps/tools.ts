@@ -1,7 +1,7 @@
 // Runs the programs that fetch, decrypt and unpack a backup.
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
-import { definiteError, orThrow, type OutlastError } from "../../../core/outcome.ts";
+import { definiteError, orThrow, type OutlastError, usageError } from "../../../core/outcome.ts";
 import { hostCannotTestError } from "../../../engines/backup/rehearsal-contract.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { provideSystemTools, type SystemToolName } from "../../../platform/provisioning/system-tools.ts";
@@ -56,6 +56,9 @@ export const noSpaceError = ({ workDirectory }: DumpContext): OutlastError =>
     workDirectory,
     "free disk space, or use another file system",
   );
+
+export const ambiguousBackupError = (ambiguity: string, where: string, remedy: string): OutlastError =>
+  usageError(`Outlast cannot tell which files are the newest backup: ${ambiguity}`, where, remedy);
 
 /** Throws if the disk is full or the program was killed, because neither says anything about the backup. */
 export async function runTool(

@@ -16,15 +16,22 @@ import { hostCannotTestError } from "../../../engines/backup/rehearsal-contract.
 import { type RecognisedDump, recogniseDump } from "../../../engines/recognise-dump.ts";
 import { listDirectory, makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { extractTar, extractZip } from "./archives.ts";
-import { chooseNewestBackup } from "./choose.ts";
+import { type ChosenBackup, chooseNewestBackup } from "./choose.ts";
 import { CONTAINER_HEAD_BYTES, type Container, containerOf } from "./containers.ts";
 import type { DumpContext, DumpSource } from "./contract.ts";
 import { decryptAge, decryptGpg } from "./decrypt.ts";
-import type { BackupItem } from "./items.ts";
+import { type BackupItem, backupItems } from "./items.ts";
 import { listLocalEntries } from "./local-store.ts";
-import { isAuxiliary } from "./names.ts";
+import { hasBackupExtension, isAuxiliary, isNamedAsDump } from "./names.ts";
 import { WHOLE_DIRECTORY } from "./pattern.ts";
-import { failureReason, newWorkDirectory, provideTool, runTool, writingTo } from "./tools.ts";
+import {
+  ambiguousBackupError,
+  failureReason,
+  newWorkDirectory,
+  provideTool,
+  runTool,
+  writingTo,
+} from "./tools.ts";
 
 export interface UnpackedDump extends RecognisedDump {
   /** The name of the file or directory, in the innermost archive. */
@@ -36,6 +43,8 @@ export interface UnpackContext extends DumpContext {
   readonly source: DumpSource;
   /** The layers that have been removed. An archive can contain itself. */
   readonly depth: number;
+  /** Receives what is chosen in each archive. */
+  readonly inArchives: ChosenBackup[];
 }
 
 /** What is left when only compression, or nothing, surrounds a dump or an archive. */
@@ -135,14 +144,39 @@ async function recognise(name: string, file: DumpFile, { signal }: DumpContext):
   );
 }
 
+const ARCHIVE_REMEDY = "extract only the dumps, in a fetch command";
+
+/** An application's files beside a dump do not make the backup bad, but one of them may be a damaged dump. */
+async function requireOnlyDumps(
+  name: string,
+  root: string,
+  items: readonly BackupItem[],
+  { signal }: DumpContext,
+): Promise<void> {
+  if (!items.some((item) => item.kind === "directory" || isNamedAsDump(item.name))) return;
+  for (const item of items.filter((each) => each.kind === "file" && !hasBackupExtension(each.name))) {
+    const file = { path: join(root, item.name), decompressor: null };
+    const isDump =
+      item.entries.some(({ bytes }) => bytes > 0) &&
+      (containerOf(await readFirstBytes(file, CONTAINER_HEAD_BYTES, signal, item.name)) ??
+        (await recogniseDump(file, signal))) !== null;
+    if (!isDump)
+      throw hostCannotTestError(
+        `${name} contains files that are not dumps, such as ${item.name}`,
+        name,
+        ARCHIVE_REMEDY,
+      );
+  }
+}
+
 async function unpackDirectory(name: string, root: string, context: UnpackContext): Promise<UnpackedDump[]> {
-  const chosen = chooseNewestBackup(
-    await listLocalEntries(root, WHOLE_DIRECTORY),
-    WHOLE_DIRECTORY,
-    Date.parse(context.clock.wall()),
-  );
+  const listing = await listLocalEntries(root, WHOLE_DIRECTORY);
+  await requireOnlyDumps(name, root, backupItems(listing, WHOLE_DIRECTORY), context);
+  const chosen = chooseNewestBackup(listing, WHOLE_DIRECTORY, Date.parse(context.clock.wall()));
   if (chosen === null) throw unreadableDumpError(name, `${name} contains no dump`);
   requireWholeItems(chosen.items);
+  if (chosen.ambiguity !== null) throw ambiguousBackupError(chosen.ambiguity, name, ARCHIVE_REMEDY);
+  context.inArchives.push(chosen);
   return await unpackItems(chosen.items, root, name, { ...context, depth: context.depth + 1 });
 }
 

@@ -12,6 +12,7 @@ import { fileSize, makeDirectory } from "../../../platform/runtime/files/files.t
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { STANDARD_INPUT } from "../../../storage/backup/dumps/location.ts";
+import { withoutTimes } from "../../../storage/backup/dumps/names.ts";
 import { digestOf } from "../../../storage/proof/encoding.ts";
 import { STORE_TIMEOUT_MS } from "../../../storage/proof/record.ts";
 import { readRemedy, writeRemedy } from "../../../storage/proof/remedies.ts";
@@ -20,7 +21,7 @@ import { summariseList } from "../report/wording.ts";
 import type { ResolvedSource } from "../sources.ts";
 import { type StepContext, updateSource } from "../steps.ts";
 import { comparedTables, findLosses, isExempt, qualifiedName, withEarlierCounts } from "./compare.ts";
-import { isOlderBackup, withoutTimes } from "./series.ts";
+import { isOlderBackup } from "./series.ts";
 
 export interface BaselineOptions {
   /** Null: the baselines are in `stateDirectory`. */
