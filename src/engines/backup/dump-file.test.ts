@@ -3,8 +3,6 @@ import { test } from "node:test";
 import { reportableLoadError } from "./dump-file.ts";
 
 test("a loader's error is reported only if it cannot quote a row", () => {
-  const echoed =
-    "--------------\nINSERT INTO t VALUES (7,'ERROR: extension secret','file does not exist')\n--------------\n";
   for (const [log, expected] of [
     ['ERROR:  extension "postgis" is not available', 'extension "postgis" is not available'],
     [
@@ -15,8 +13,6 @@ test("a loader's error is reported only if it cannot quote a row", () => {
       "pg_restore: error: could not read from input file: end of file",
       "could not read from input file: end of file",
     ],
-    [`${echoed}ERROR 1273 (HY000) at line 25: Unknown collation: 'x'`, "Unknown collation: 'x'"],
-    [`${echoed}ERROR 1062 (23000) at line 9: Duplicate entry 'does not exist' for key 'a'`, null],
     ['ERROR:  invalid input syntax for type integer: "role a does not exist"', null],
   ] as const)
     assert.equal(reportableLoadError(log), expected, log);

@@ -2,9 +2,7 @@
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
-import { whenAborted } from "../../platform/runtime/aborted.ts";
 import { runCommand } from "../../platform/runtime/process.ts";
-import { startTemporaryServer } from "../shared/temporary-server.ts";
 
 export interface DumpFile {
   readonly path: string;
@@ -27,12 +25,12 @@ const TABLE_OF_CONTENTS = "toc.dat";
 const HEAD_BYTES = 2 * 1024 * 1024;
 export const SCAN_WITHIN_MS = 24 * 3_600_000;
 const SCAN_OUTPUT_MAX_BYTES = 256 * 1024 * 1024;
-/** The error of psql, pg_restore or mariadb. The last also echoes the statement that failed, with its rows. */
+/** The error of psql or pg_restore. */
 const ERROR_MESSAGE =
-  /^(?:(?:psql:\S* |pg_restore: error: .*?)?ERROR: +|(?:psql:\S* |pg_restore: )error: |ERROR(?: \d+ \(\w+\))? at line \d+: )(.*)/m;
+  /^(?:(?:psql:\S* |pg_restore: error: .*?)?ERROR: +|(?:psql:\S* |pg_restore: )error: )(.*)/m;
 /** Other messages can quote a row, which must not appear in a report. */
 const MESSAGE_WITHOUT_DATA =
-  /^(?:extension |invalid (?:locale|LC_|command \\(?:un)?restrict)|unsupported version|could not (?:open|read|access|load|find block|uncompress|extend)|(?:collation|database|function|role|schema|tablespace|type) .* (?:does not exist|already exists)$|Unknown (?:collation|storage engine|data type)|No database selected)/;
+  /^(?:extension |invalid (?:locale|LC_|command \\(?:un)?restrict)|unsupported version|could not (?:open|read|access|load|find block|uncompress|extend)|(?:collation|database|function|role|schema|tablespace|type) .* (?:does not exist|already exists)$)/;
 
 /** Pure. Returns null unless the log's first error certainly contains no user data. */
 export function reportableLoadError(log: string): string | null {
@@ -125,23 +123,3 @@ export async function scanDump(
 /** A client loads a truncated script without an error if it ends between two statements or inside the data of a table. */
 export const truncatedDumpError = (path: string): OutlastError =>
   unreadableDumpError(path, "the dump is truncated: it lacks the closing lines that a finished dump has");
-
-/** Runs the client that loads a dump, with its output in `logDirectory`. Throws BACKUP_NOT_LOADED. */
-export async function runDumpLoader(
-  argv: readonly string[],
-  { file, logDirectory }: { readonly file: DumpFile; readonly logDirectory: string },
-  signal: AbortSignal,
-): Promise<void> {
-  await using loader = await startTemporaryServer(argv, { directory: logDirectory });
-  await whenAborted(AbortSignal.any([loader.exited, signal]));
-  signal.throwIfAborted();
-  if (await loader.stop(0)) return;
-  const message = reportableLoadError(await loader.log());
-  throw definiteError(
-    "BACKUP_NOT_LOADED",
-    3,
-    `the dump failed to load${message === null ? "; the error is printed only to standard error, because it may quote a row" : `: ${message}`}`,
-    file.path,
-    "install any missing extension or locale on this host; otherwise correct the cause in production, and take a new dump",
-  );
-}

@@ -179,6 +179,23 @@ test("a compact dump loads, with a view that names no definer, and its completen
   );
 });
 
+test("tables without their rows are listed, and so is innodb_strict_mode if the load needs it off", async () => {
+  await live.sql(
+    "CREATE DATABASE odd",
+    "USE odd",
+    "CREATE TABLE skipped ENGINE=MyISAM AS SELECT 1 AS id",
+    "CREATE TABLE merged (id int NOT NULL) ENGINE=MERGE UNION=(skipped)",
+    "CREATE SEQUENCE numbers",
+    "CREATE VIEW listing AS SELECT * FROM skipped",
+    "SET SESSION innodb_strict_mode = OFF",
+    `CREATE TABLE wide (${Array.from({ length: 40 }, (_, n) => `c${n} char(255)`).join()}) CHARSET latin1`,
+  );
+  const { omittedTables, additions } = await load(await dump("--ignore-table-data=odd.skipped -R -A"));
+  await live.sql("DROP DATABASE odd");
+  assert.deepEqual(omittedTables, ["odd.skipped"]);
+  assert.match(additions.join("\n"), /^innodb_strict_mode = OFF/m);
+});
+
 test("a load error blames the dump only on the version that wrote it, and quotes no row", async () => {
   const script = (await dump("crm")).replace("(7)", "(7 secret)");
   const line = script.slice(0, script.indexOf("INSERT")).split("\n").length;

@@ -83,7 +83,7 @@ for (const [title, script, cause] of [
   [
     "a script without the table of two functions",
     "pg_dump -N audit shop >dump",
-    /logged\(\).*audit.*\n.*\.log\(\).*audit/,
+    /\.log\(\).*audit.*\n.*logged\(\).*audit/,
   ],
   [
     "a base backup with a shortened file",
@@ -118,6 +118,37 @@ test("roles joined with a database are loaded, every table is counted, and a che
     { database: "shop", table: "public.events_all", partitionOf: "public.events", rows: 5000 },
     { database: "shop", table: "public.orders", partitionOf: null, rows: 1 },
   ]);
+});
+
+test("a sound dump with --clean and --inserts passes, and no role that Outlast creates stays a superuser", async () => {
+  await live.sql("CREATE DATABASE odd");
+  await live.sql(
+    `CREATE ROLE chief SUPERUSER; CREATE TABLE notes (id int PRIMARY KEY, body text);
+     INSERT INTO notes VALUES (1, E'\\nALTER PUBLICATION p OWNER TO bob;\\n');
+     CREATE VIEW grouped AS SELECT id, body FROM notes GROUP BY id;
+     CREATE PUBLICATION p; ALTER PUBLICATION p OWNER TO app;
+     CREATE FOREIGN DATA WRAPPER w; ALTER FOREIGN DATA WRAPPER w OWNER TO chief;
+     CREATE TABLE gone (); CREATE FUNCTION unused() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM public.gone'; DROP TABLE gone;
+     CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO changes VALUES (1); RETURN NULL; END';
+     CREATE TRIGGER note AFTER UPDATE ON notes EXECUTE FUNCTION note()`,
+    "odd",
+  );
+  const { code, all, status } = await rehearse(
+    "pg_dump --clean --inserts odd >dump; dropdb odd; dropuser chief",
+    "--check",
+    "select count(*) = 1 from pg_roles where rolsuper or rolname = 'bob'",
+  );
+  assert.equal(code, 0, all);
+  assert.deepEqual(
+    status.problems.map(({ code, severity }) => `${code} ${severity}`),
+    ["DEPENDENCY_MISSING warning", "DEPENDENCY_MISSING warning"],
+  );
+  assert.deepEqual(
+    status.sources[0]?.additions
+      .filter((each) => each.includes("superuser"))
+      .map((each) => each.split(",")[0]),
+    ["the role chief"],
+  );
 });
 
 test("a missing locale is generated and listed, with the roles", async () => {

@@ -119,6 +119,16 @@ test("a script passes with a virtual table, and fails if it is cut or lacks a ta
   );
 });
 
+test("a foreign key without its table is only a warning in a database file", async () => {
+  await sqlite("dangling.db", SHOP, "CREATE TABLE notes (author REFERENCES dropped);");
+  const { code, all, status } = await rig.run(["dangling.db"]);
+  assert.equal(code, 0, all);
+  assert.deepEqual(
+    status.problems.map(({ code, severity }) => [code, severity]),
+    [["DEPENDENCY_MISSING", "warning"]],
+  );
+});
+
 test("a collation that only the application has is no failure of the backup", async () => {
   const rename =
     "UPDATE sqlite_master SET sql = replace(sql, '(name)', '(name COLLATE french)') WHERE name = 'names';";

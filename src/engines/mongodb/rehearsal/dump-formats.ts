@@ -5,7 +5,7 @@
 //   prelude.json                  the versions; written last, and into DATABASE/ by `mongodump --db`
 //
 // With --gzip, each name ends with .gz.
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -16,8 +16,12 @@ const ARCHIVE_MAGIC = "6de29981";
 const METADATA = /\.metadata\.json(\.gz)?$/;
 const DOCUMENTS = /\.bson(\.gz)?$/;
 const PRELUDE = /(?:^|\/)prelude\.json(?:\.gz)?$/;
-/** These have no metadata. */
-const SPECIAL_DOCUMENTS = /^(?:oplog|.*\$admin\.system\.\w+)\.bson/;
+/** These have no metadata. A collection may be named oplog too. */
+const SPECIAL_DOCUMENTS = /^(?:oplog|.*\$admin\.system\.\w+)\.bson(?:\.gz)?$/;
+/** A copy that does not preserve times may write the prelude first. It may take this long, and longer for its size. */
+const COPY_MIN_MS = 10 * 60_000;
+const COPY_MAX_MS = 12 * 3_600_000;
+const COPY_BYTES_PER_MS = 1_000;
 
 /** Pure. */
 export function recogniseMongodbArchive(head: Buffer): DumpHeader | null {
@@ -74,14 +78,34 @@ export interface DumpDirectory {
   readonly isFinished: boolean;
 }
 
+/** mongodump overwrites the files of a directory that is used again, so a prelude covers only the files that are not clearly newer. */
+async function hasCurrentPrelude(path: string, files: readonly string[]): Promise<boolean> {
+  const statAll = (pattern: RegExp) =>
+    Promise.all(
+      files
+        .filter((file) => pattern.test(file))
+        .map(async (file) => {
+          const { size, mtimeMs } = await stat(join(path, file));
+          return { directory: dirname(file), size, mtimeMs };
+        }),
+    );
+  const [preludes, documents] = [await statAll(PRELUDE), await statAll(DOCUMENTS)];
+  const bytes = documents.reduce((sum, { size }) => sum + size, 0);
+  const copyMs = Math.min(COPY_MAX_MS, COPY_MIN_MS + bytes / COPY_BYTES_PER_MS);
+  return documents.every((file) =>
+    preludes.some(
+      ({ directory, mtimeMs }) =>
+        [".", file.directory].includes(directory) && file.mtimeMs <= mtimeMs + copyMs,
+    ),
+  );
+}
+
 /** mongorestore accepts a collection that lacks either of its files. Throws DUMP_UNREADABLE. */
 export async function inspectDumpDirectory(path: string): Promise<DumpDirectory> {
   const files = await listFiles(path);
   const metadata = files.filter((file) => METADATA.test(file));
   const suffix = metadata.some((file) => file.endsWith(".gz")) ? ".gz" : "";
-  const unclaimed = new Set(
-    files.filter((file) => DOCUMENTS.test(file) && !SPECIAL_DOCUMENTS.test(basename(file))),
-  );
+  const unclaimed = new Set(files.filter((file) => DOCUMENTS.test(file)));
   const incomplete = (file: string) => unreadableDumpError(path, `the dump is incomplete: it lacks ${file}`);
   for (const file of metadata) {
     const { options } = await readJson(join(path, file));
@@ -90,10 +114,11 @@ export async function inspectDumpDirectory(path: string): Promise<DumpDirectory>
     const isView = "viewOn" in Object(options) && !("timeseries" in Object(options));
     if (!unclaimed.delete(documents) && !unclaimed.delete(buckets) && !isView) throw incomplete(documents);
   }
-  for (const file of unclaimed) throw incomplete(file.replace(DOCUMENTS, `.metadata.json${suffix}`));
+  for (const file of unclaimed)
+    if (!SPECIAL_DOCUMENTS.test(file)) throw incomplete(file.replace(DOCUMENTS, `.metadata.json${suffix}`));
   return {
     isCompressed: suffix !== "",
-    hasOplog: files.includes("oplog.bson") || files.includes("oplog.bson.gz"),
-    isFinished: files.some((file) => PRELUDE.test(file)),
+    hasOplog: unclaimed.has("oplog.bson") || unclaimed.has("oplog.bson.gz"),
+    isFinished: await hasCurrentPrelude(path, files),
   };
 }

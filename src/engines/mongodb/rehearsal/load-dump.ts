@@ -109,7 +109,7 @@ function loadError({ file }: DumpPart, log: string): OutlastError {
 
 const MAY_BE_UNFINISHED = unverified(
   "DUMP_END_UNKNOWN",
-  "the directory has no prelude.json, so mongodump either did not finish or is too old to record that it did",
+  "the directory has no prelude.json, or only that of an earlier run, so mongodump either did not finish or is too old to record that it did",
   "check the exit code of mongodump, and update it or use --archive",
 );
 

@@ -23,7 +23,8 @@ async function takeInventory(
   return { databases: [...new Set(collections.map(({ database }) => database))], tables };
 }
 
-async function findDefects(client: MongoClient, verifiesIndexes: boolean, signal: AbortSignal) {
+/** The indexes have just been built, so they need no verification. */
+async function findDefects(client: MongoClient): Promise<Problem[]> {
   const collections = await listUserCollections(client);
   const names = new Set(collections.map(({ database, info }) => `${database}.${info.name}`));
   const problems: Problem[] = [];
@@ -36,15 +37,6 @@ async function findDefects(client: MongoClient, verifiesIndexes: boolean, signal
           "DEPENDENCY_MISSING",
           `the view ${name} reads the collection ${base}, which the backup lacks`,
           "include the collection in the dump, or drop the view in production",
-        ),
-      );
-    if (info.type === "view" || !verifiesIndexes) continue;
-    if ((await client.db(database).command({ validate: info.name }, { signal }))["valid"] !== true)
-      problems.push(
-        failing(
-          "INDEX_CORRUPT",
-          `the command validate found errors in ${name}`,
-          "run validate on the collection in production, repair it, and take a new dump",
         ),
       );
   }
@@ -73,6 +65,6 @@ export async function serveMongodbCopy(spec: CopyServerSpec, signal: AbortSignal
     exited: server.exited,
     query: (query, querySignal) => queryMongodb(client, query, querySignal),
     inventory: ({ readsRows }, scanSignal) => takeInventory(client, readsRows, scanSignal),
-    findDefects: ({ verifiesIndexes }, scanSignal) => findDefects(client, verifiesIndexes, scanSignal),
+    findDefects: () => findDefects(client),
   };
 }

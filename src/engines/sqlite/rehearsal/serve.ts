@@ -3,7 +3,7 @@ import { rm, symlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { ValidationQuery } from "../../../core/backup.ts";
 import { type OutlastError, usageError } from "../../../core/outcome.ts";
-import { failing, type Problem } from "../../../core/problem.ts";
+import { failing, type Problem, warning } from "../../../core/problem.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { SCAN_WITHIN_MS } from "../../backup/dump-file.ts";
@@ -67,9 +67,21 @@ async function findCorruption(copy: SqliteCopy, signal: AbortSignal): Promise<Pr
   ];
 }
 
-async function findMissingTables(copy: SqliteCopy, signal: AbortSignal): Promise<Problem[]> {
-  const missing = (await selectRows(copy, MISSING_PARENTS, signal)).map(
-    ([child, parent]) => `a foreign key of ${child} refers to the table ${parent}`,
+const missingTable = (what: string, report = failing): Problem =>
+  report(
+    "DEPENDENCY_MISSING",
+    `${what}, which the backup lacks`,
+    "include the table in the backup, or correct the schema in production",
+  );
+
+/** SQLite allows a foreign key without its table. A database file is exact, so production lacks that table too. */
+async function findMissingTables(
+  copy: SqliteCopy,
+  isFromScript: boolean,
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const missing = (await selectRows(copy, MISSING_PARENTS, signal)).map(([child, parent]) =>
+    missingTable(`a foreign key of ${child} refers to the table ${parent}`, isFromScript ? failing : warning),
   );
   for (const [view = ""] of await selectRows(
     copy,
@@ -81,15 +93,9 @@ async function findMissingTables(copy: SqliteCopy, signal: AbortSignal): Promise
     const table = /no such table: (.*)/.exec(
       (await runCommand(shellCommand(copy), { input, signal })).stderr,
     )?.[1];
-    if (table !== undefined) missing.push(`the view ${view} reads the table ${table}`);
+    if (table !== undefined) missing.push(missingTable(`the view ${view} reads the table ${table}`));
   }
-  return missing.map((what) =>
-    failing(
-      "DEPENDENCY_MISSING",
-      `${what}, which the backup lacks`,
-      "include the table in the backup, or correct the schema in production",
-    ),
-  );
+  return missing;
 }
 
 /** The environment's files are overlays or copies, so the host's file stays. SQLite keeps its journal next to the link's target. */
@@ -124,7 +130,7 @@ export async function serveSqliteCopy(spec: CopyServerSpec): Promise<CopyServer>
       const problems: Problem[] = [];
       for (const copy of copies) {
         if (verifiesIndexes) problems.push(...(await findCorruption(copy, signal)));
-        problems.push(...(await findMissingTables(copy, signal)));
+        problems.push(...(await findMissingTables(copy, spec.isFromDump, signal)));
       }
       return problems;
     },

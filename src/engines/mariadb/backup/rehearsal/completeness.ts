@@ -11,9 +11,12 @@ const RESTORES_CHARACTER_SET = /^\/\*!40101 SET CHARACTER_SET_CLIENT=@OLD_CHARAC
 const either = (...patterns: readonly RegExp[]): RegExp =>
   new RegExp(patterns.map(({ source }) => source).join("|"));
 
+/** Of mariadb-dump and mysqldump. */
+export const DUMP_BANNER = /^-- (?:MariaDB|MySQL) dump /;
+
 /** These enclose a whole dump. Without comments, a dump still saves the session's settings and restores them. */
 const DUMP_PAIRS: readonly LinePair[] = [
-  { opening: /^-- (?:MariaDB|MySQL) dump /, closing: either(/^-- Dump completed/, RESTORES_UNIQUE_CHECKS) },
+  { opening: DUMP_BANNER, closing: either(/^-- Dump completed/, RESTORES_UNIQUE_CHECKS) },
   { opening: /^\/\*!40014 SET @OLD_UNIQUE_CHECKS=/, closing: RESTORES_UNIQUE_CHECKS },
   { opening: /^\/\*!40101 SET @OLD_CHARACTER_SET_CLIENT=/, closing: RESTORES_CHARACTER_SET },
   { opening: /^-- phpMyAdmin SQL Dump/, closing: either(/^COMMIT;/, RESTORES_CHARACTER_SET) },

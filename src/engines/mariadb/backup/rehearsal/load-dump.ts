@@ -3,7 +3,12 @@ import { open } from "node:fs/promises";
 import { totalmem } from "node:os";
 import { join } from "node:path";
 import { type Problem, unverified, warning } from "../../../../core/problem.ts";
-import { OWNER_ONLY, readText, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
+import {
+  clearDirectory,
+  OWNER_ONLY,
+  readText,
+  writeFileAtomic,
+} from "../../../../platform/runtime/files/files.ts";
 import { runCommandOk, startProcess } from "../../../../platform/runtime/process.ts";
 import { pipedInto, unreadableDumpError } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, DumpPart, LoadedDump } from "../../../backup/rehearsal-contract.ts";
@@ -12,7 +17,8 @@ import { dumpClientCommand } from "../restore/load.ts";
 import { formatOptionFile, RESTORED_OPTION_FILE } from "../server-settings.ts";
 import { addApplicationLogin, addDefiners, addLoadAccount } from "./add-accounts.ts";
 import { judgeCompleteness } from "./completeness.ts";
-import { incompleteDumpError, loadError } from "./load-errors.ts";
+import { emptyTablesAmong } from "./inventory.ts";
+import { incompleteDumpError, loadError, STRICT_MODE_ERROR } from "./load-errors.ts";
 import type { ServerProduct } from "./products.ts";
 import { decodeScriptText, filterScript, newScriptFacts, type ScriptFacts } from "./script-filter.ts";
 
@@ -118,9 +124,10 @@ async function loadScript(part: DumpPart, load: Load): Promise<Problem[]> {
   ].filter((problem) => problem !== false);
 }
 
-export async function loadDump(
+async function loadServer(
   product: ServerProduct,
   task: DumpLoadTask,
+  strictMode: "ON" | "OFF",
   signal: AbortSignal,
 ): Promise<LoadedDump> {
   const { dataDirectory: directory, programs, isDurable = false } = task;
@@ -131,6 +138,7 @@ export async function loadDump(
     {
       ...product.dumpSettings,
       ...product.bulkSettings,
+      "innodb-strict-mode": strictMode,
       "innodb-buffer-pool-size": `${Math.floor(Math.min(memoryBytes / 8, BUFFER_POOL_MAX_BYTES) / MIB)}M`,
     },
   );
@@ -141,6 +149,8 @@ export async function loadDump(
   const problems: Problem[] = [];
   for (const part of [task, ...(task.following ?? [])])
     problems.push(...(await loadScript(part, { product, task, server, series, facts, signal })));
+  const undumped = [...facts.definedTables].filter((table) => !facts.dumpedTables.has(table));
+  const omittedTables = await emptyTablesAmong(server.query, new Set(undumped));
   const additions = [
     ...scriptAdditions(facts),
     ...(await addDefiners(server.query, product, facts.hasAccounts)),
@@ -151,5 +161,28 @@ export async function loadDump(
     await writeFileAtomic(join(directory, RESTORED_OPTION_FILE), formatOptionFile(product.dumpSettings));
     await runCommandOk(["sync", "--file-system", directory], { signal, timeoutMs: SYNC_WITHIN_MS });
   }
-  return { additions, problems: [...new Map(problems.map((each) => [each.cause, each])).values()] };
+  return {
+    additions,
+    omittedTables,
+    problems: [...new Map(problems.map((each) => [each.cause, each])).values()],
+  };
+}
+
+/** Loads with the server's default, as a real recovery would, and starts again if innodb_strict_mode may have refused a table. */
+export async function loadDump(
+  product: ServerProduct,
+  task: DumpLoadTask,
+  signal: AbortSignal,
+): Promise<LoadedDump> {
+  try {
+    return await loadServer(product, task, "ON", signal);
+  } catch (cause) {
+    const clientLog = (await readText(join(task.logDirectory, "log"))) ?? "";
+    if (signal.aborted || !STRICT_MODE_ERROR.test(clientLog)) throw cause;
+  }
+  await clearDirectory(task.dataDirectory);
+  const loaded = await loadServer(product, task, "OFF", signal);
+  const addition =
+    "innodb_strict_mode = OFF during the load, for a table whose row size or options the default refuses";
+  return { ...loaded, additions: [addition, ...loaded.additions] };
 }

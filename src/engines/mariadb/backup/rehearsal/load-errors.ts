@@ -27,7 +27,11 @@ export function incompleteDumpError(completeness: Completeness, path: string): O
   return definiteError("DUMP_UNREADABLE", 1, what ?? "", path, next ?? "");
 }
 
-const CLIENT_ERROR = /^ERROR (\d+) \(\w+\)( at line \d+)?: (.*)/m;
+const CLIENT_ERROR = /^ERROR(?= )(?: (\d+) \(\w+\))?( at line \d+)?: (.*)/m;
+/** Newer versions of mariadb-dump begin a script with this command, which enables the client's sandbox mode. */
+const UNKNOWN_SANDBOX_COMMAND = "Unknown command '\\-'";
+/** A row size or a table option that InnoDB accepts only without innodb_strict_mode. */
+export const STRICT_MODE_ERROR = /^ERROR (?:(?:1031|1118|1478) |1005 .*\b140\b)/m;
 /** The disk or the memory is full, or the server has died. */
 const EXHAUSTED =
   /^(?:1021|1037|1038|1041|1114|2006|2013) |^(?:3|1004|1005|1026|1030|1180|3675) .*(?:\b28\b|space)/;
@@ -53,6 +57,23 @@ export function loadError(
   const what = `${title} ${series} failed to load the dump with error ${number}${line}${details}`;
   const untested = (next: string) => hostCannotTestError(what, file.path, next);
   const bad = (next: string) => definiteError("BACKUP_NOT_LOADED", 3, what, file.path, next);
+  if (message.startsWith(UNKNOWN_SANDBOX_COMMAND))
+    return hostCannotTestError(
+      `this host's ${title} client does not know the command \\-${line}, with which mariadb-dump enables the sandbox mode`,
+      file.path,
+      title === "MariaDB"
+        ? "install a newer MariaDB client, and put it on PATH"
+        : "take the dump with MySQL's own mysqldump",
+    );
+  // The client's own errors have a line, but no number.
+  if (number === "unknown" && line !== "")
+    return definiteError(
+      "BACKUP_NOT_LOADED",
+      3,
+      `the ${title} client cannot parse the dump${line}${details}`,
+      file.path,
+      "check whether the file was damaged or edited at that line, and take a new dump",
+    );
   if (number === "unknown" || is(EXHAUSTED)) return untested("check this host's free disk space and memory");
   if (is(NEEDS_PLUGIN))
     return untested(`install the plugin for ${title} on this host, or rehearse on a host that has it`);

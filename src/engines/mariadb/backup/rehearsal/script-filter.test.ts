@@ -70,6 +70,16 @@ test("other programs' scripts are complete, unless they are cut or report an err
   assert.deepEqual((await filter(failed)).completeness, { kind: "reports an error", object: "shop.orders" });
 });
 
+test("only mariadb-dump and mysqldump show by their comments that a table's rows are left out", async () => {
+  const structure = (name: string) => `-- Table structure for table \`${name}\`\n`;
+  const body = `${structure("a")}${structure("b")}-- Dumping data for table \`b\`\nUSE \`crm\`;\n${structure("b")}`;
+  const { facts } = await filter(`-- MySQL dump 10.13\n${body}-- phpMyAdmin SQL Dump\n${structure("empty")}`);
+  assert.deepEqual(
+    [...facts.definedTables].filter((table) => !facts.dumpedTables.has(table)),
+    ["target.a", "crm.b"],
+  );
+});
+
 test("the result does not depend on the chunks, and only the database is added", async () => {
   const script = PHPMYADMIN.replace("(1)", `('${"\xff\r-- Adminer 5 MySQL ".repeat(200)}')`);
   const added = "CREATE DATABASE IF NOT EXISTS `target`; USE `target`; ";

@@ -2,7 +2,7 @@
 // and adds the statements that select a database and provide definers. Pure. The text has one character for each byte.
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import { unquoteToken } from "../../sql-tokens.ts";
-import { EVIDENCE_LINE } from "./completeness.ts";
+import { DUMP_BANNER, EVIDENCE_LINE } from "./completeness.ts";
 import { DATABASE_COMMENT } from "./dump-header.ts";
 import { type InterimDefiners, trackDefiners } from "./interim-definers.ts";
 
@@ -13,6 +13,9 @@ export interface ScriptFacts {
   readonly knownDatabases: Set<string>;
   /** The databases that the script uses without creating them. */
   readonly addedDatabases: Set<string>;
+  /** As DATABASE.TABLE, those whose definition mariadb-dump or mysqldump wrote, and those whose rows were requested. */
+  readonly definedTables: Set<string>;
+  readonly dumpedTables: Set<string>;
   /** The script creates accounts, or has the tables that hold them. */
   hasAccounts: boolean;
   /** MySQL refuses a GTID set that overlaps an earlier one, as in dumps that were joined together. */
@@ -39,6 +42,8 @@ const NEEDS_DATABASE =
   /^(?:\/\*!\d+ )?(?:DROP|CREATE|ALTER|INSERT|REPLACE|TRUNCATE|LOCK|DELIMITER) (?!(?:OR REPLACE )?(?:DATABASE|SCHEMA|USER|ROLE) )/i;
 const HAS_ACCOUNTS = /^CREATE (?:\/\*M!\d+ OR REPLACE \*\/ |OR REPLACE )?(?:USER|ROLE) /;
 const CREATES_ACCOUNT = /^CREATE USER (`[^`]+`@`[^`]+`)/;
+const DEFINES_TABLE = new RegExp(`^-- Table structure for table ${NAME}$`);
+const DUMPS_TABLE = new RegExp(`^(?:-- Dumping data for table|LOCK TABLES) ${NAME}(?: WRITE;)?$`);
 const GTID_SET = "SET @@GLOBAL.GTID_PURGED=";
 
 export const newScriptFacts = (initialAccounts: readonly string[] = []): ScriptFacts => ({
@@ -48,6 +53,8 @@ export const newScriptFacts = (initialAccounts: readonly string[] = []): ScriptF
   evidenceLines: [],
   knownDatabases: new Set(["mysql"]),
   addedDatabases: new Set(),
+  definedTables: new Set(),
+  dumpedTables: new Set(),
   hasAccounts: false,
   gtidSetCount: 0,
   longestLineBytes: 0,
@@ -61,8 +68,19 @@ function lineRewriter(database: string, facts: ScriptFacts): (start: string) => 
   const existing = facts.knownDatabases;
   let firstNamed: string | undefined;
   let unselected: string | null = encode(database);
+  let selected = "";
+  /** phpMyAdmin has the same comments, but writes none for the rows of an empty table. */
+  let commentsEveryTable = false;
+  const noteTable = (line: string): void => {
+    if (DUMP_BANNER.test(line)) commentsEveryTable = true;
+    if (line.startsWith("-- phpMyAdmin ")) commentsEveryTable = false;
+    const [defined, dumped] = [DEFINES_TABLE.exec(line)?.[1], DUMPS_TABLE.exec(line)?.[1]];
+    const qualified = (table: string) => decodeScriptText(`${unselected ?? selected}.${unquoteToken(table)}`);
+    if (defined !== undefined && commentsEveryTable) facts.definedTables.add(qualified(defined));
+    if (dumped !== undefined) facts.dumpedTables.add(qualified(dumped));
+  };
   const select = (name: string): string => {
-    unselected = null;
+    [selected, unselected] = [name, null];
     if (name === "mysql") facts.hasAccounts = true;
     if (existing.has(name)) return "";
     existing.add(name);
@@ -72,6 +90,7 @@ function lineRewriter(database: string, facts: ScriptFacts): (start: string) => 
   const rewrite = (start: string): string => {
     const line = start.trimEnd();
     if (EVIDENCE_LINE.test(line)) facts.evidenceLines.push(line);
+    noteTable(line);
     if (HAS_ACCOUNTS.test(line)) facts.hasAccounts = true;
     if (facts.initialAccounts.includes(CREATES_ACCOUNT.exec(line)?.[1] ?? "")) {
       facts.replacesAccount = true;

@@ -24,6 +24,8 @@ const WRITTEN_TABLE = new RegExp(
   String.raw`\b(?:insert\s+into|delete\s+from(?:\s+only)?)\s+(${NAME}(?:\.${NAME})?)`,
   "giu",
 );
+/** Any other name may be that of a temporary table, which the caller creates. */
+const PERMANENT_TABLE = new RegExp(String.raw`^(?!"?pg_temp"?\.)${NAME}\.${NAME}$`, "iu");
 const COMMENT_OR_STRING = /--.*|\/\*[^]*?\*\/|'[^']*'|(\$\w*\$)[^]*?\1/g;
 /** Such a function may expect the table to be absent. */
 const CHECKS_OR_CREATES =
@@ -37,6 +39,7 @@ export function writtenTables(body: string): string[] {
     : [...new Set([...code.matchAll(WRITTEN_TABLE)].map(([, name = ""]) => name))];
 }
 
+/** A broken trigger blocks every write. Another function may be unused. */
 async function brokenFunctions(client: pg.Client, database: string): Promise<Problem[]> {
   const { rows: sqlFunctions } = await client.query<{ oid: number; name: string }>(SQL_FUNCTIONS);
   const { rows: triggers } = await client.query<{ name: string; body: string }>(TRIGGER_FUNCTIONS);
@@ -46,21 +49,27 @@ async function brokenFunctions(client: pg.Client, database: string): Promise<Pro
       name,
       text: "SELECT fmgr_sql_validator($1)",
       value: String(oid),
+      report: warning,
     })),
     ...triggers.flatMap(({ name, body }) =>
-      writtenTables(body).map((value) => ({ name, text: "SELECT $1::text::regclass", value })),
+      writtenTables(body).map((value) => ({
+        name,
+        text: "SELECT $1::text::regclass",
+        value,
+        report: PERMANENT_TABLE.test(value) ? failing : warning,
+      })),
     ),
   ];
   const problems: Problem[] = [];
-  for (const { name, text, value } of probes)
+  for (const { name, text, value, report } of probes)
     await client.query(text, [value]).catch((cause: pg.DatabaseError) => {
       if (cause.severity !== "ERROR") throw cause;
       if (MISSING_OBJECT.test(cause.message))
         problems.push(
-          failing(
+          report(
             "DEPENDENCY_MISSING",
             `the function ${name} of the database ${database} needs something that the backup lacks: ${cause.message}`,
-            "include that object in the dump; if production lacks it too, correct or drop the function there",
+            "unless it is a temporary table, include that object in the dump; if production lacks it too, correct or drop the function there",
           ),
         );
     });

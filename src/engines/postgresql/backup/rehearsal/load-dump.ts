@@ -104,6 +104,8 @@ async function loadCluster(task: DumpLoadTask, signal: AbortSignal): Promise<Loa
       !facts.definedRoles.has(user) &&
       !(facts.seen.has("owners") && facts.mentionedRoles.has(user));
     if (isUserElevated) await session.run([`ALTER ROLE ${pg.escapeIdentifier(user)} SUPERUSER`]);
+    const demoted = [...facts.elevatedRoles].filter((name) => name !== user && !facts.definedRoles.has(name));
+    await session.run(demoted.map((name) => `ALTER ROLE ${pg.escapeIdentifier(name)} NOSUPERUSER`));
     await using login = await connect();
     const loaded = await describeLoad(session, login, isUserElevated);
     await login.client.end();

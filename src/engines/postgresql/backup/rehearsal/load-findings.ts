@@ -22,12 +22,14 @@ async function omittedTables({ facts, signal }: LoadSession, login: IsolatedSess
 
 function additionsOf({ facts, addedDatabases, task }: LoadSession, isUserElevated: boolean): string[] {
   const roles = [...facts.knownRoles].filter((name) => !facts.definedRoles.has(name));
+  function describeRole(name: string): string {
+    if (isUserElevated && name === task.user)
+      return `the role ${name}, as a superuser without a password, because the dump gives it no privileges`;
+    if (!facts.elevatedRoles.has(name)) return `the role ${name}, without a password or memberships`;
+    return `the role ${name}, without a password or memberships, and as a superuser${name === task.user ? "" : " during the load only"}, because it owns an event trigger, foreign-data wrapper or subscription`;
+  }
   return [
-    ...roles.map((name) =>
-      isUserElevated && name === task.user
-        ? `the role ${name}, as a superuser without a password, because the dump gives it no privileges`
-        : `the role ${name}, without a password or memberships`,
-    ),
+    ...roles.map(describeRole),
     ...[...addedDatabases].map((name) => `the database ${name}, without production's locale and settings`),
     ...(facts.seen.has("tablespaces") ? ["the default tablespace, in place of the dump's tablespaces"] : []),
   ];

@@ -12,7 +12,7 @@ const ROLE_REFERENCES = [
 ].map((pattern) => new RegExp(pattern, "u"));
 const NAMES = new RegExp(NAME, "gu");
 const AUTHORIZATION_LITERAL = /^SET SESSION AUTHORIZATION '(.*)';$/;
-const OWNED_BY_SUPERUSER = /^ALTER (?:EVENT TRIGGER|FOREIGN DATA WRAPPER|PUBLICATION|SUBSCRIPTION) /;
+const OWNED_BY_SUPERUSER = /^ALTER (?:EVENT TRIGGER|FOREIGN DATA WRAPPER|SUBSCRIPTION) /;
 const CREATED_ROLE = new RegExp(`^CREATE ROLE (${NAME});$`, "u");
 const RESERVED = /^(?:pg_|(?:public|default|current_user|current_role|session_user)$)/;
 

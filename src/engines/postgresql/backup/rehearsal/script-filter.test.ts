@@ -41,6 +41,24 @@ test("nothing is changed after the first INSERT", () => {
   assert.equal(ending, "complete");
 });
 
+test("a value in an INSERT is never taken for a statement, however the script is split", () => {
+  const value = `it''s;\nALTER PUBLICATION p OWNER TO bob;\n${"x".repeat(70_000)}''\n${OPENING}GRANT ALL ON t TO eve;\n`;
+  const insert = `INSERT INTO public."t'" VALUES\n\t('${"y".repeat(140_000)}', 1),\n\t('${value}', 2);\n`;
+  const script = `${OPENING}${DATA}${insert}${insert}GRANT ALL ON TABLE public.t TO app;\n${CLOSING}`;
+  for (const bytes of [Infinity, 65_536, 4_099, 97])
+    assert.deepEqual(run(script, bytes), { output: script, ending: "complete", roles: ["app"] });
+});
+
+test("the placeholder of a view among the DROPs of --clean is left out with them", () => {
+  const view = 'CREATE OR REPLACE VIEW public.v AS\nSELECT\n    NULL::integer AS "a;";\n';
+  const rest = `-- Name: v _RETURN; Type: RULE; Schema: public; Owner: -\n${view}${CLOSING}`;
+  for (const bytes of [Infinity, 7])
+    assert.equal(
+      run(`${OPENING}${view}DROP TABLE public.t;\n${rest}`, bytes).output,
+      `${OPENING}\n\n\n\n${rest}`,
+    );
+});
+
 test("a script that is cut anywhere is truncated, also if a whole one follows or precedes it", () => {
   const short = DUMP.replace(ROWS, "1\n2\n");
   for (let end = OPENING.length; end < short.length - "\n--\n".length; end += 1)

@@ -9,6 +9,8 @@ export interface ScriptFacts {
   readonly knownRoles: Set<string>;
   readonly definedRoles: Set<string>;
   readonly mentionedRoles: Set<string>;
+  /** These were made superusers, because only a superuser can own one of their objects. */
+  readonly elevatedRoles: Set<string>;
   /** The caller takes these out and creates them, before it passes on the text that needs them. */
   readonly pendingRoles: NeededRole[];
   readonly tables: TableEntry[];
@@ -38,6 +40,7 @@ const END_OF_ROWS = /\n(?:\\\.|-- PostgreSQL database (?:cluster )?dump)\r?\n/g;
 const MARKER = /^-- PostgreSQL database (?:cluster )?dump( complete)?$/;
 const ENTRY = /^-- (?:Data for )?Name: (.*); Type: ([A-Z ]+); Schema: (.*?); Owner: /;
 const OF_CLEAN = /^(?:DROP |ALTER .* DROP |SELECT pg_catalog\.lo_unlink)/;
+const QUOTE_OR_END = /['";]/g;
 const OF_TABLESPACE =
   /^(?:(?:CREATE|ALTER|COMMENT ON|(?:GRANT|REVOKE) \w+ ON) TABLESPACE .*|SET default_tablespace = (?!'').*);$/;
 const DISABLES_LOADER = new RegExp(`^ALTER ROLE "?${SUPERUSER}"? WITH .*\\bNO(?:SUPERUSER|LOGIN)\\b`);
@@ -46,6 +49,7 @@ export const newScriptFacts = (): ScriptFacts => ({
   knownRoles: new Set([SUPERUSER]),
   definedRoles: new Set([SUPERUSER]),
   mentionedRoles: new Set(),
+  elevatedRoles: new Set(),
   pendingRoles: [],
   tables: [],
   seen: new Set(),
@@ -56,8 +60,9 @@ const decoded = (text: string): string => Buffer.from(text, "latin1").toString("
 function noteNeeds(line: string, facts: ScriptFacts): void {
   for (const role of neededRoles(decoded(line))) {
     facts.mentionedRoles.add(role.name);
-    if (!facts.knownRoles.has(role.name) || (role.isSuperuser && !facts.definedRoles.has(role.name)))
-      facts.pendingRoles.push(role);
+    const isElevated = role.isSuperuser && !facts.definedRoles.has(role.name);
+    if (isElevated) facts.elevatedRoles.add(role.name);
+    if (isElevated || !facts.knownRoles.has(role.name)) facts.pendingRoles.push(role);
     facts.knownRoles.add(role.name);
   }
   if (/^(?:ALTER .* OWNER TO|SET SESSION AUTHORIZATION) /.test(line)) facts.seen.add("owners");
@@ -119,10 +124,26 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
   let [openDumps, openRestrictions] = [0, 0];
   let [hasMarker, isInRows, isInLongLine, isCut] = [false, false, false, false];
   let stage: "cleaning" | "preamble" | "objects" = "cleaning";
-  /** A value in an INSERT can have any line, so nothing is changed after the first one. */
+  /** Nothing is changed after the first INSERT. */
   let isVerbatim = false;
   /** The table whose rows the next statement loads. */
   let dataOf: string | null = null;
+  /** A statement whose lines are not examined, because a value can have any line. `quote` is the open quotation mark, if any. */
+  let skipped: { quote: string; readonly isRemoved: boolean } | null = null;
+
+  /** Returns the position after the skipped statement's semicolon, or else the end of the text. */
+  function skipStatement(text: string, from: number): number {
+    let at = from;
+    while (skipped !== null) {
+      QUOTE_OR_END.lastIndex = at;
+      at = skipped.quote === "" ? (QUOTE_OR_END.exec(text)?.index ?? -1) : text.indexOf(skipped.quote, at);
+      if (at < 0) return text.length;
+      if (text[at] === ";") skipped = null;
+      else skipped.quote = skipped.quote === "" ? text.charAt(at) : "";
+      at += 1;
+    }
+    return at;
+  }
 
   function onMarker(line: string, isClosing: boolean): string {
     hasMarker = true;
@@ -157,7 +178,8 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
       return line;
     }
     if (line.startsWith("INSERT")) {
-      if (isVerbatim || (dataOf === null && openDumps > 0)) return line; // the latter is in a function
+      if (dataOf === null && openDumps > 0) return line; // in a function
+      skipped = { quote: "", isRemoved: false };
       isVerbatim = true;
       return transaction.commit() + line;
     }
@@ -169,6 +191,11 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
     noteNeeds(line, facts);
     if (isVerbatim) return line;
     if (stage === "cleaning" && OF_CLEAN.test(line)) return "";
+    // --clean replaces a view with a placeholder, in order to drop what the view depends on.
+    if (stage === "cleaning" && openDumps > 0 && line.startsWith("CREATE OR REPLACE VIEW ")) {
+      skipped = { quote: "", isRemoved: true };
+      return line;
+    }
     if (stage === "cleaning" && line.startsWith("CREATE ")) stage = "preamble";
     return adaptStatement(stage === "objects" ? line : adaptPreamble(line, facts, serverVersion), facts);
   }
@@ -177,6 +204,14 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
   function filterLines(text: string): string {
     let [output, copied, at] = ["", 0, 0];
     while (at < text.length) {
+      if (skipped !== null) {
+        const [{ isRemoved }, start] = [skipped, at];
+        at = skipStatement(text, start);
+        if (isRemoved) {
+          output += text.slice(copied, start) + text.slice(start, at).replaceAll(/[^\n]/g, "");
+          copied = at;
+        }
+      }
       if (isInRows) {
         END_OF_ROWS.lastIndex = 0;
         const end = END_OF_ROWS.exec(`\n${text.slice(at)}`);
@@ -194,7 +229,7 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
         output += text.slice(copied, match.index) + adapted;
         copied = match.index + line.length;
       }
-      at = match.index + match[0].length + 1;
+      at = skipped === null ? match.index + match[0].length + 1 : match.index;
     }
     return output + text.slice(copied);
   }
@@ -202,6 +237,7 @@ export function createScriptFilter(facts: ScriptFacts, serverVersion: number): S
   function push(chunk: string): string {
     tail = chunk.length >= TAIL_BYTES ? chunk.slice(-TAIL_BYTES) : (tail + chunk).slice(-TAIL_BYTES);
     const start = isInLongLine ? chunk.indexOf("\n") + 1 : 0;
+    if (isInLongLine) skipStatement(start === 0 ? chunk : chunk.slice(0, start), 0);
     if (isInLongLine && start === 0) return chunk;
     const text = held + chunk.slice(start);
     const linesEnd = text.lastIndexOf("\n") + 1;
