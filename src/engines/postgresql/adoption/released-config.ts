@@ -32,10 +32,10 @@ export const isUsableKey = (
   server: number,
 ): boolean => (uid === server ? (mode & 0o077) === 0 : uid === 0 && (mode & 0o037) === 0);
 
-const SUPERUSER = "local all postgres trust";
+export const SUPERUSER_RULE = "local all postgres trust";
 
 /** The comments that Outlast puts into a new pg_hba.conf, including those of earlier releases. */
-const OUTLAST_COMMENTS = [
+export const OUTLAST_COMMENTS: readonly string[] = [
   ...INITIAL_USER_ACCESS.split("\n").filter((line) => line.startsWith("#")),
   "# Yours: who may connect, in PostgreSQL's own words. Outlast reads this file and never writes to it.",
   "# The folder of the socket lets nobody in but the user whose data this is.",
@@ -46,5 +46,5 @@ export const releasedAccessRules = (text: string): string =>
   text
     .split("\n")
     .filter((line) => !OUTLAST_COMMENTS.includes(line))
-    .map((line) => (line === SUPERUSER ? "local all postgres peer" : line))
+    .map((line) => (line === SUPERUSER_RULE ? "local all postgres peer" : line))
     .join("\n");

@@ -21,11 +21,12 @@ import { withRestoredPostgresqlRows } from "../../../../src/engines/postgresql/b
 import type { OutlastError } from "../../../../src/core/outcome.ts";
 import { inspectDataDirectory } from "../../../../src/engines/postgresql/adoption/inspect-server.ts";
 import { removeRestoreOverrides } from "../../../../src/engines/postgresql/config/restore-overrides.ts";
+import { INITIAL_USER_ACCESS } from "../../../../src/engines/postgresql/config/user-config.ts";
 import { isRealRoot } from "../../../../src/platform/linux/real-root.ts";
 import { runCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import { HOST, type DeliveryRig, startDeliveryRig } from "./delivery-rig.ts";
 
-const [PUBLISHER, LIVE, DEBIAN, STANDBY] = [6311, 6312, 6313, 6314];
+const [PUBLISHER, LIVE, DEBIAN, STANDBY, MANAGED] = [6311, 6312, 6313, 6314, 6319];
 let rig: DeliveryRig;
 
 const startAsPrinted = ({ start }: { readonly start: string | null }) =>
@@ -274,6 +275,48 @@ test("configuration outside the data directory comes back with its includes, or 
   const { stdout } = await runCommandOk(["sh", "-c", `${psql} -XAtc 'select current_user'`], { cwd: "/" });
   assert.equal(stdout, "admin\n");
   await rig.stop("generated");
+});
+
+test("Outlast's passwordless rules do not open a copy to other local users, and the user's rules stay", async () => {
+  const socketMode = async (name: string) => {
+    const [, , , port, directory] = (await rig.pidFile(name)) ?? [];
+    return (await stat(`${directory}/.s.PGSQL.${port}`)).mode & 0o777;
+  };
+  const trustedOverTcp =
+    "select count(*)::int from pg_hba_file_rules where type = 'host' and auth_method = 'trust'";
+  const rules = rig.path("yours/pg_hba.conf");
+  const ownRule = "local all admin trust\n";
+  await mkdir(rig.path("yours"));
+  await rig.create("managed", MANAGED);
+  const tcpRule = `host replication,postgres all 127.0.0.0/8 trust\n`;
+  await writeFile(rules, ownRule + tcpRule + INITIAL_USER_ACCESS);
+  const configCopy = { places: { settings: "", access: rules }, folders: [], found: [] };
+  await writeFile(rig.path("managed/outlast-settings.json"), JSON.stringify(configCopy));
+  await rig.tool("pg_ctl", "managed", "-l", rig.path("managed.log"), "-o", `--hba_file=${rules}`, "start");
+  await rig.backUp("with-rules", MANAGED);
+  await writeFile(rules, ownRule + tcpRule);
+  await rig.backUp("own-rules", MANAGED);
+  await rig.stop("managed");
+
+  for (const [name, mode] of [
+    ["with-rules", 0o700],
+    ["own-rules", 0o777],
+  ] as const) {
+    await rig.restore(name, name);
+    await rig.start(name);
+    assert.equal(await socketMode(name), mode, name);
+    assert.equal(await rig.sql(name, trustedOverTcp), 1);
+    await rig.stop(name);
+  }
+
+  // A backup without the files outside the data directory has only the rules that initdb wrote.
+  const { choice } = await rig.restoreTask("with-rules", "initdb-rules");
+  const { config: _config, ...backup } = choice.backup;
+  await rig.restore("with-rules", "initdb-rules", { choice: { ...choice, backup } });
+  await rig.start("initdb-rules");
+  assert.equal(await socketMode("initdb-rules"), 0o700);
+  assert.equal(await rig.sql("initdb-rules", trustedOverTcp), 0);
+  await rig.stop("initdb-rules");
 });
 
 test("root gives the copy to the user postgres if that user can reach it", async (t) => {

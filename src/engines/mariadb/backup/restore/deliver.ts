@@ -25,6 +25,10 @@ import { restoredMariadbProblems } from "./host-problems.ts";
 const EVENTS = "SELECT CONCAT(db, '.', name) AS name FROM mysql.event WHERE status = 'ENABLED' ORDER BY 1";
 const PLUGINS = "SELECT LOWER(name) AS name FROM mysql.plugin ORDER BY 1";
 const COPY_PORTS = { first: 3307, last: 3406 };
+/** In the data directory, which only its owner can enter: root@localhost of a managed server has no password. */
+const SOCKET_FILE = "mariadbd.sock";
+/** The user may have created the data directory, with any mode. */
+const WRITE_PRIVATELY = 'chmod go= "$2" && umask 077 && exec cat >"$1"';
 /** sun_path holds 108 bytes. */
 const SOCKET_MAX_BYTES = 107;
 
@@ -58,9 +62,12 @@ export async function deliverMariadbRestore(
   const { overrides, disabled } = isCopy
     ? await disableSideEffects(server, settings, optionFile)
     : { overrides: {}, disabled: [] };
-  const input = formatOptionFile(isCopy ? { ...restoredCopySettings(settings), ...overrides } : settings);
+  const input = formatOptionFile({
+    ...(isCopy ? { ...restoredCopySettings(settings), ...overrides } : settings),
+    socket: SOCKET_FILE,
+  });
   await runCommandOk(
-    asUnprivilegedUser(["sh", "-c", 'umask 077 && exec cat >"$1"', "sh", optionFile], dataDirectory),
+    asUnprivilegedUser(["sh", "-c", WRITE_PRIVATELY, "sh", optionFile, dataDirectory], dataDirectory),
     {
       input,
       signal,
@@ -83,13 +90,13 @@ export async function mariadbStartCommand(
   dataDirectory: string,
   isCopy: boolean,
 ): Promise<string> {
-  const socket = join(dataDirectory, "mariadbd.sock");
+  const socket = join(dataDirectory, SOCKET_FILE);
   const argv = [
     programs["mariadbd"],
     `--defaults-file=${shellQuote(join(dataDirectory, RESTORED_OPTION_FILE))}`,
     `--datadir=${shellQuote(dataDirectory)}`,
     // The server resolves a relative path in its data directory.
-    `--socket=${Buffer.byteLength(socket) > SOCKET_MAX_BYTES ? "mariadbd.sock" : shellQuote(socket)}`,
+    `--socket=${Buffer.byteLength(socket) > SOCKET_MAX_BYTES ? SOCKET_FILE : shellQuote(socket)}`,
     ...(isCopy ? [await freePortOption()] : []),
     ...(process.getuid?.() === 0 ? [`--user=${(await foreignOwner(dataDirectory))?.uid ?? "root"}`] : []),
   ];

@@ -14,6 +14,12 @@ import {
   flattenConfig,
   isInsideDirectory,
 } from "../base/config-tree.ts";
+import {
+  hasInitialSuperuserRule,
+  hasUnusedRuleFile,
+  PRIVATE_SOCKET,
+  withoutLocalhostTrust,
+} from "./passwordless-rules.ts";
 
 export const RESTORED_CONFIG_FILES = ["postgresql.conf", "pg_hba.conf", "pg_ident.conf", AUTO_CONF] as const;
 /** With the source's data_directory, `pg_ctl -D COPY start` would start a server on production's files. */
@@ -137,10 +143,15 @@ export async function buildRestoredConfig(source: RestoredConfigSource): Promise
     main === null ? MINIMAL_SETTINGS : await textOf("postgresql.conf", stored?.paths.config_file, main);
   const autoText = auto === null ? "" : await textOf(AUTO_CONF, undefined, auto);
   const missingIncludes = [main, auto, ident].flatMap((flat) => flat?.missing ?? []);
+  const rules = hasRules ? await textOf("pg_hba.conf", hbaFile, hba) : MINIMAL_RULES;
+  const hasInitdbRules =
+    hasRules && hbaFile === undefined && (await hasUnusedRuleFile(directory, access.role));
+  const needsPrivateSocket = hasInitdbRules || hasInitialSuperuserRule(rules, hbaFile);
+  if (needsPrivateSocket) removed.push("unix_socket_permissions");
   return {
     files: {
-      "postgresql.conf": commentedOut(mainText, removed),
-      "pg_hba.conf": hasRules ? await textOf("pg_hba.conf", hbaFile, hba) : MINIMAL_RULES,
+      "postgresql.conf": commentedOut(mainText, removed) + (needsPrivateSocket ? PRIVATE_SOCKET : ""),
+      "pg_hba.conf": hasInitdbRules ? withoutLocalhostTrust(rules) : rules,
       "pg_ident.conf": hasRules ? maps : `${maps}\noutlast "${access.user}" "${access.role}"\n`,
       [AUTO_CONF]: commentedOut(autoText, removed),
     },
@@ -150,6 +161,8 @@ export async function buildRestoredConfig(source: RestoredConfigSource): Promise
       main === null && "postgresql.conf is not in the backup: generated one with default settings",
       !hasRules &&
         `pg_hba.conf is not completely in the backup: generated one that admits the system user ${access.user} as ${access.role} on the socket, and passwords from localhost`,
+      needsPrivateSocket &&
+        `only root and ${access.user} can use the socket (unix_socket_permissions), because pg_hba.conf admits the superuser there without a password`,
       ident === null &&
         /^[^#\n]*\bmap=/m.test(hba?.text ?? "") &&
         "pg_ident.conf is not in the backup: rules with map= admit nobody until it is provided",

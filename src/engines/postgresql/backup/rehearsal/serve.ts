@@ -66,6 +66,7 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
     listen_addresses: spec.addresses.join(),
     port: String(port),
     unix_socket_directories: socketDirectories.join(),
+    unix_socket_permissions: "0777", // the application may run as any user
     hba_file: hbaFile,
     ssl_cert_file: tls.certificateFile,
     ssl_key_file: tls.keyFile,
