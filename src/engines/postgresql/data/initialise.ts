@@ -190,7 +190,8 @@ export async function bootstrapPostgresql(
     "--auth=trust", // replaced by Outlast's pg_hba.conf
     "--data-checksums", // pg_rewind needs them, and they detect disk corruption
     "--encoding=UTF8",
-    "--locale=C",
+    "--locale=C", // sorts alike at every site
+    ...(member.hasUserDatabases === true ? ["--lc-ctype=C.UTF-8"] : []), // with C, upper() and ILIKE handle only ASCII
     "--wal-segsize=4", // a promotion copies and syncs one segment: 56 ms instead of 79 (three runs each)
     "--no-instructions",
     ...(member.unsafeNoFsync === true ? ["--no-sync"] : []),
