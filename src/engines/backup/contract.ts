@@ -132,6 +132,8 @@ export interface RestoreDelivery {
   readonly role: "copy" | "replacement" | "standby";
   /** Additional server settings, from `--recovery-option`. */
   readonly settings: Readonly<Record<string, string>>;
+  /** This host is a site of the plan, so a copy must leave the database's port alone even if nothing listens on it. */
+  readonly isOnSite?: boolean;
 }
 
 /** Something that is turned off in a restored copy so that it cannot affect production. */

@@ -8,6 +8,7 @@ import type { RestoreDelivery, RestoreResult } from "../../../engines/backup/con
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runtime/directories.ts";
+import { localAddresses } from "../../../platform/runtime/local-addresses.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { withPartialCatalogue } from "../catalogue/partial-catalogue.ts";
 import { backupDriverForEngine } from "../drivers.ts";
@@ -60,7 +61,7 @@ export const withCompleteCatalogue = (repository: BackupRepository): BackupRepos
 });
 
 export async function restoreFromRepository(
-  { repository: spec, workload }: BackupSelection,
+  { repository: spec, workload, siteAddresses = [] }: BackupSelection,
   options: RepositoryRestoreRequest,
   signal: AbortSignal,
 ): Promise<RestoreOutcome> {
@@ -134,7 +135,7 @@ export async function restoreFromRepository(
     directory,
     progressFile: claimed.progressFile,
     queries,
-    delivery,
+    delivery: { ...delivery, isOnSite: localAddresses().some((each) => siteAddresses.includes(each)) },
     clock,
     async onRestored({ problems: reported = [] }) {
       problems = [...reported, ...searchProblems(trialProblems, reported)];

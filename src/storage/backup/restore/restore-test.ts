@@ -86,7 +86,12 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
   await repository.storeRecord(testRecord, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
     // The restore has succeeded even if the repository is read-only or full.
-    task.progress(`the successful restore could not be recorded in the repository: ${cause.failure.what}`);
+    const { what, next } = cause.failure;
+    task.progress(
+      task.isRestoreTest === true
+        ? `the successful restore could not be recorded in the repository: ${what}; ${next}`
+        : `the restore succeeded, but is not recorded in the repository: ${what}. No action is needed: the copy does not depend on that record`,
+    );
   });
   return { restored, testRecord };
 }

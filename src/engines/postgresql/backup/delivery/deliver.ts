@@ -142,7 +142,7 @@ export async function deliverPostgresqlRestore(
       : await addSettings(join(dataDirectory, AUTO_CONF), autoConf, added, problemsBefore, check);
 
   const configured = { ...settings, ...overrides, ...added };
-  const address = role === "copy" ? await spareAddressOptions(dataDirectory, configured, userSettings) : {};
+  const address = role === "copy" ? await spareAddressOptions(task, configured, userSettings) : {};
   const final = { ...configured, ...address };
   const notices = [
     ...(debian === null
@@ -323,12 +323,12 @@ const inspectRestoreHost = async (dataDirectory: string, hasTlsFiles: boolean): 
  * the configuration, where they would override a port that the user sets afterwards. `userSettings`: the user's own settings, which stay.
  */
 async function spareAddressOptions(
-  dataDirectory: string,
+  { directory: dataDirectory, delivery }: RestoreTask,
   settings: PostgresqlSettings,
   userSettings: PostgresqlSettings,
 ): Promise<PostgresqlSettings> {
   const { port = "5432", listen_addresses: addresses = "localhost" } = settings;
-  const taken: boolean[] = [];
+  const taken = [delivery?.isOnSite === true];
   for (const address of settingList(addresses)) taken.push(!(await canListen(Number(port), address)));
   for (const directory of settingList(settings["unix_socket_directories"] ?? "/var/run/postgresql, /tmp"))
     taken.push((await fileSize(join(directory, `.s.PGSQL.${port}.lock`))) !== null);
