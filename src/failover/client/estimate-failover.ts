@@ -2,6 +2,7 @@
 // rests. Pure. The agents repeat every check when the failover runs.
 import type { FailoverEstimate } from "../../core/api/failover-estimate.ts";
 import { dataSites, isPromotable, type Plan } from "../../core/plan/plan.ts";
+import { splitUnprotected } from "../state-machine/data-loss/failover-loss.ts";
 import { noPromotableSiteRefusal } from "../state-machine/promotable.ts";
 import { currentEpochOf, isEpochFresh, lastOpenedEpochAt } from "../status/current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "../status/site-response.ts";
@@ -66,7 +67,7 @@ function areOthersUnpromotable(
 
 /** Previews a failover for which no site is declared lost. */
 export function previewFailover(
-  plan: Pick<Plan, "sites">,
+  plan: Pick<Plan, "sites" | "workload">,
   responses: readonly SiteResponse[],
   { rpo, failoverLoss, sites }: Pick<WorkloadStatus, "rpo" | "failoverLoss" | "sites">,
 ): LossPreview {
@@ -86,8 +87,13 @@ export function previewFailover(
     if (primary !== null && !hasColdSite && areOthersUnpromotable(plan, responses, primary))
       return { refused: noPromotableSiteRefusal(primary) };
     const loss = rpo.ms === null ? "an unknown span" : `up to ${Math.ceil(rpo.ms)} ms`;
+    const { tables } = splitUnprotected(current.record.unprotected);
+    const switchover =
+      plan.workload.engine === "postgresql" && tables.length > 0
+        ? `would be refused, because it would empty the unlogged ${tables.join(", ")}`
+        : "would lose nothing";
     return {
-      expectedLoss: `${primary} is still serving, and a switchover would lose nothing; a failover would lose ${loss} of acknowledged writes (${rpo.basis})`,
+      expectedLoss: `${primary} is still serving, and a switchover ${switchover}; a failover would lose ${loss} of acknowledged writes (${rpo.basis})`,
       needsReason: true,
       needsLossAccepted: false,
       needsDeposePrimary: true,

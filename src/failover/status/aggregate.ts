@@ -322,5 +322,5 @@ function lastProof(lastWorkflow: WorkflowResponse | null, currentEpoch: CurrentE
   }
   if (currentEpoch === null || currentEpoch.record.epoch <= 1 || currentEpoch.record.phase !== "opened")
     return null;
-  return `failover: ${currentEpoch.record.primary} became the primary of epoch ${currentEpoch.record.epoch}`;
+  return `failover or switchover: ${currentEpoch.record.primary} became the primary of epoch ${currentEpoch.record.epoch}`;
 }

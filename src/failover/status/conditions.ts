@@ -104,7 +104,7 @@ export function availableCondition(
       return conditionVerdict(
         "no",
         "TakingOver",
-        `failover in progress: epoch ${record.epoch} is in phase '${record.phase}', coordinated by ${record.coordinator}; ${describeFailoverWait(plan, responses, record)}`,
+        `${record.epoch === 1 ? "bootstrap" : "failover"} in progress: epoch ${record.epoch} is in phase '${record.phase}', coordinated by ${record.coordinator}; ${describeFailoverWait(plan, responses, record)}`,
       );
     }
     case "beginning":

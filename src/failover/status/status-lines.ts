@@ -125,7 +125,7 @@ function siteLine(status: SiteStatus, showsVersion: boolean, lagUnit: LagUnit | 
     ...missing,
     ...(showsVersion && version !== null ? [`version ${version}`] : []),
     ...(pendingRestart.length === 0 ? [] : [`restart pending for ${pendingRestart.join(" and ")}`]),
-    because,
+    ...(because === `primary of epoch ${epoch}` ? [] : [because]),
   ];
   const remarkText = remark === null || because.includes(remark) ? "" : `; ${remark}`;
   return `  ${site}: ${parts.join(", ")}${remarkText}`;
@@ -164,7 +164,7 @@ export function statusLines(
   const { name, phase, primary, epoch, conditions, survives, lag, sites, running } = status;
   const healthy = isHealthy(problems);
   const headline = [
-    `${name}: ${PHASES[phase]}`,
+    `${name}: ${PHASES[phase === "taking-over" && epoch === 1 ? "beginning" : phase]}`,
     ...(primary === null ? [] : [`primary ${primary}`]),
     ...(epoch === null ? [] : [`epoch ${epoch}`]),
     healthy === null ? "health unknown" : healthy ? "healthy" : "NOT healthy",

@@ -137,14 +137,14 @@ export function watchUnprotectedWrites(
       if (found.kind !== "done")
         return definiteFailure(
           "CHECK_FAILED",
-          `cannot check for unlogged tables: ${found.failure.what}`,
+          `cannot check for unlogged tables: ${found.failure.what}; try again`,
           where,
           "try again",
         );
       if (found.value.length === 0) return done(undefined);
       const remedy = `run ALTER TABLE … SET LOGGED; or, ${expendableAdvice(expendable, found.value)}`;
       // A workflow reports only the cause.
-      const cause = `a switchover would empty the unlogged ${found.value.join(", ")}: ${remedy}`;
+      const cause = `a switchover would empty the unlogged ${found.value.join(", ")} (UNLOGGED_TABLE_HAS_ROWS): ${remedy}`;
       return definiteFailure("UNLOGGED_TABLE_HAS_ROWS", cause, where, remedy);
     },
     async [Symbol.asyncDispose]() {

@@ -75,7 +75,7 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
       /Is there a repository at the following location|config file does not exist|unable to open config/i,
     code: "REPOSITORY_MISSING",
     what: "no repository was found at this location",
-    next: "check the location and that its file system is mounted, or create a repository with 'outlast backup init'",
+    next: "check the location and that its file system is mounted, or create a repository with 'outlast backup init'; if the workload is still bootstrapping, just wait for its first backup",
   },
   {
     pattern:
