@@ -66,7 +66,10 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
   assert.equal(preview(withoutParis(loss(true))), "nothing: 300 ms");
   assert.match(preview(withoutParis(loss(false))), /^acceptance: 300 ms/);
   assert.match(preview(withoutParis(EXPIRED)), /^nothing: unknown/);
-  assert.match(preview(withoutParis({})), /^reason: paris is still serving, and a switchover would lose nothing/);
+  assert.match(
+    preview(withoutParis({})),
+    /^reason: paris is still serving, and a switchover would lose nothing/,
+  );
   assert.match(
     preview(withoutParis(withEpochRecord({ unprotected: ["table shop.public.carts"] }))),
     /a switchover would be refused, because it would empty the unlogged table shop.public.carts;/,

@@ -68,7 +68,10 @@ test("kubectl shows the primary, whether the workload is protected, and the last
     "\n",
   );
   assert.match(head, /^NAME +SERVES +PROTECTED +READY +LAST PROOF +AGE$/);
-  assert.match(row, /^shown +paris +True +True +failover or switchover: paris became the primary of epoch 7 +\d+s$/);
+  assert.match(
+    row,
+    /^shown +paris +True +True +failover or switchover: paris became the primary of epoch 7 +\d+s$/,
+  );
   assert.equal(
     await kubectl("get", "rplan/shown", "--namespace=shop", "-o=jsonpath={.status.serving}"),
     "paris",
