@@ -87,6 +87,14 @@ test("writes that replication does not protect", async (t) => {
     },
   );
 
+  await t.test("a new user database has a UTF-8 ctype and the collation C", async () => {
+    await using client = await connect(primary);
+    const { rows } = await client.query(
+      "SELECT upper('é'), datcollate, datctype FROM pg_database WHERE datname = 'shop'",
+    );
+    assert.deepEqual(rows, [{ upper: "É", datcollate: "C", datctype: "C.UTF-8" }]);
+  });
+
   await t.test(
     "an adoption is refused for the same tables, and for any if the server cannot be queried",
     async () => {

@@ -99,7 +99,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     options.problems.report("bypassed commits", isServing ? bypassProblems(storedSet?.value) : []);
     options.problems.report(
       "unprotected writes",
-      isServing ? unprotectedProblems(storedSet?.value.unprotected, plan.expendable) : [],
+      isServing ? unprotectedProblems(storedSet?.value.unprotected, plan.expendable, plan.engine) : [],
     );
     options.problems.report(
       "forced recovery",

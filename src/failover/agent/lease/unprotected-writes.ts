@@ -3,6 +3,7 @@
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { expendableAdvice } from "../../../core/plan/expendable.ts";
+import type { EngineKind } from "../../../core/plan/plan.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 import { describeUnprotected } from "../../state-machine/data-loss/failover-loss.ts";
 import { type BypassedCommits, trackBypassedCommits } from "./bypassed-commits.ts";
@@ -33,20 +34,22 @@ export function trackUnprotectedWrites(
   return { commits, names: names.length === 0 && commits.requiredPosition !== null ? stored : names };
 }
 
-const REMEDIES = {
+const POSTGRESQL_REMEDIES = {
   role: "run ALTER ROLE … RESET synchronous_commit, and reconnect the role's sessions",
   database: "run ALTER DATABASE … RESET synchronous_commit, and reconnect the database's sessions",
   subscription: "run ALTER SUBSCRIPTION … SET (synchronous_commit = on)",
-  table: "run ALTER TABLE … SET LOGGED (MariaDB: ENGINE=InnoDB)",
+  table: "run ALTER TABLE … SET LOGGED",
 };
+const MARIADB_REMEDIES = { table: "run ALTER TABLE … ENGINE=InnoDB" };
 
 export function unprotectedProblems(
   names: readonly string[] | undefined,
   expendable: readonly string[],
+  engine: EngineKind = "postgresql",
 ): SiteProblem[] {
   if (names === undefined) return [];
-  const remedies = Object.entries(REMEDIES).flatMap(([kind, remedy]) =>
-    names.some((name) => name.startsWith(`${kind} `)) ? [remedy] : [],
+  const remedies = Object.entries(engine === "mariadb" ? MARIADB_REMEDIES : POSTGRESQL_REMEDIES).flatMap(
+    ([kind, remedy]) => (names.some((name) => name.startsWith(`${kind} `)) ? [remedy] : []),
   );
   const problem = warningProblem(
     "RPO_UNKNOWN",

@@ -98,6 +98,7 @@ export interface FailoverPlan {
   readonly whenReplicaLost: WhenReplicaLost;
   readonly whenBehind: WhenBehind | null;
   readonly expendable: readonly string[];
+  readonly engine: Plan["workload"]["engine"];
   readonly timings: LeaseTimings;
 }
 
@@ -141,6 +142,7 @@ export function failoverPlanOf({ plan, site, policy }: FailoverAgentOptions): Fa
     whenReplicaLost,
     whenBehind,
     expendable: plan.workload.expendable ?? [],
+    engine: plan.workload.engine,
     timings,
   };
 }
