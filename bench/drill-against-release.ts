@@ -12,6 +12,8 @@ import { type Bar, medianOfAll, noneBar, ratioBar, report, reported, timeBar } f
 
 const GAP_RATIO_MAX = 1.1;
 const RATE_RATIO_MIN = 0.9;
+/** A run of pgbench is short, and varies by a tenth. */
+const RATE_RUNS_PER_DRILL = 3;
 const PHASES = ["--before", "3", "--hold", "6", "--after", "2"];
 const { values } = parseArgs({
   options: {
@@ -28,7 +30,14 @@ async function commitRateBars(): Promise<Bar[]> {
   const plan = await loadPlan(`examples/${example}.yaml`);
   if (plan.workload.engine !== "postgresql" || !hasUserDatabases(plan)) return [];
   const build = await earlierRelease(release);
-  const rates = await alternateCommitRates({ build, example, plan, runs, seconds: Number(values.seconds) });
+  const seconds = Number(values.seconds);
+  const rates = await alternateCommitRates({
+    build,
+    example,
+    plan,
+    runs: runs * RATE_RUNS_PER_DRILL,
+    seconds,
+  });
   const [from, to] = [medianOfAll(rates.before), medianOfAll(rates.now)];
   const ratio = from === null || to === null ? null : to / from;
   return [

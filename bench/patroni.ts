@@ -1,5 +1,6 @@
 // Compares the downtime under Patroni and under Outlast when the primary's site fails. Both use the same PostgreSQL,
 // sites 10 ms apart, clients and checker. Clients connect directly to the primary's site, and runs alternate.
+// Outlast uses TLS between its sites, as it does by default, and Patroni does not.
 //
 //   npm run -s bench -- patroni [--ours 7] [--default 5] [--fastest 5] [--rate 50]
 import { parseArgs } from "node:util";
@@ -31,13 +32,25 @@ const printLine = (line: string) => void process.stderr.write(`${line}\n`);
 const signal = new AbortController().signal;
 
 const plan = await loadPlan(PLAN_FILE);
+const securedPlan = {
+  ...plan,
+  certificates: "required",
+  workload: { ...plan.workload, ledgerPassword: "required" },
+} as const;
 const tools = await recoveryTools(signal);
 const programs = await providePeerPrograms(plan, signal);
 
 const runs: PeerRun[] = [];
 for (let round = 0; round < Math.max(...Object.values(wanted)); round += 1) {
   const load = { ratePerSecond: Number(values.rate), deadlineMs: DEADLINE_MS, seed: 5_000 + round };
-  const outlastOptions = { plan, fault: "lose-site", condition: "usual", load, tools, signal } as const;
+  const outlastOptions = {
+    plan: securedPlan,
+    fault: "lose-site",
+    condition: "usual",
+    load,
+    tools,
+    signal,
+  } as const;
   const starts: Readonly<Record<string, () => Promise<PeerRun>>> = {
     [OUTLAST_NAME]: async () => ({ settings: OUTLAST_NAME, ...(await oneRecoveryRun(outlastOptions)) }),
     ...Object.fromEntries(

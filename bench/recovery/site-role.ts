@@ -1,7 +1,7 @@
 // Helper commands that the recovery benchmarks run inside a lab.
 //
 //   node site-role.ts statuses ADDRESS…    one JSON line every 150 ms: address → the agent's status, or null
-//   node site-role.ts journal ADDRESS      every key of the ledger, as one JSON line
+//   node site-role.ts journal ADDRESS SITE every key of the ledger, as one JSON line
 //   node site-role.ts lead ADDRESS…        moves the store's leadership to the member at the first address
 //   node site-role.ts leaders ADDRESS…     one JSON line for each store leader that these members report
 //   node site-role.ts ballast MB ADDRESS…  makes the primary write MB megabytes of WAL per second
@@ -13,6 +13,13 @@ import { POSTGRESQL_PORTS } from "../../src/engines/postgresql/ports.ts";
 import { postmasterPid } from "../../src/engines/postgresql/data/control-data.ts";
 import { postgresqlEngineClient } from "../../src/engines/postgresql/client.ts";
 import { postgresqlLayout } from "../../src/engines/postgresql/layout.ts";
+import { loadPlan } from "../../src/plan/load.ts";
+import { loadTlsIdentity } from "../../src/platform/certificates/load-identity.ts";
+import { componentUrl } from "../../src/platform/certificates/tls-identity.ts";
+import { requestJsonBody } from "../../src/platform/protocols/http/client.ts";
+import { labPasswordFiles } from "../../src/verify/lab/ledger-password.ts";
+import { LAB_PLAN_FILE } from "../../src/verify/lab/supervisor/supervisor.ts";
+import { LAB_CERTIFICATES } from "../../src/verify/sessions/open-lab.ts";
 import { asUnprivilegedUser } from "../../src/platform/linux/unprivileged-user.ts";
 import { systemClock } from "../../src/platform/runtime/clock.ts";
 import { runCommandOk, startProcess } from "../../src/platform/runtime/process.ts";
@@ -28,12 +35,12 @@ const SERVES_WITHIN_MS = 30_000;
 const PAGE = 20_000;
 
 const queryStatus = (address: string): Promise<unknown> =>
-  fetch(`http://${address}:${PORTS.agent}/v1/status`, { signal: AbortSignal.timeout(500) }).then(
-    (answer) => answer.json(),
+  requestJsonBody(`${componentUrl(address, PORTS.agent)}/v1/status`, AbortSignal.timeout(500)).catch(
     () => null, // no response is a result too
   );
 
 async function statuses(): Promise<never> {
+  await loadTlsIdentity(await loadPlan(LAB_PLAN_FILE), { certificates: LAB_CERTIFICATES }, null, systemClock);
   for (;;) {
     const answers = await Promise.all(addresses.map(queryStatus));
     printLine(Object.fromEntries(addresses.map((one, at) => [one, answers[at]])));
@@ -42,7 +49,9 @@ async function statuses(): Promise<never> {
 }
 
 async function journal(): Promise<void> {
-  await using client = postgresqlEngineClient({ name: "primary", address: addresses[0] ?? "" });
+  const [address = "", name = ""] = addresses;
+  const passwordFile = labPasswordFiles(await loadPlan(LAB_PLAN_FILE))(name);
+  await using client = postgresqlEngineClient({ name, address }, { passwordFile });
   const keys: string[] = [];
   let after: string | null = null;
   do {

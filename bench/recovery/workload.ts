@@ -1,7 +1,10 @@
 // Starts a lab in which agents bootstrap a workload. Every Outlast run begins with this.
 import { fileURLToPath } from "node:url";
 import type { AgentStatus } from "../../src/core/api/agent.ts";
-import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
+import { newJoinToken } from "../../src/platform/certificates/join-token.ts";
+import { LAB_JOIN_TOKEN } from "../../src/verify/lab/lab-config.ts";
+import { LAB_CERTIFICATES } from "../../src/verify/sessions/open-lab.ts";
+import { CERTIFICATES_VARIABLE, defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
 import { orThrow } from "../../src/core/outcome.ts";
 import { FENCED_ENGINE_ADDRESSES, type Plan } from "../../src/core/plan/plan.ts";
 import { hostDiskPath, type LabConfig, LAB_PLAN_FILE } from "../../src/verify/lab/supervisor/supervisor.ts";
@@ -70,6 +73,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
       detached: false,
       toolDirectories: toolDirectories(tools),
       path: process.env["PATH"] ?? "",
+      environment: { [CERTIFICATES_VARIABLE]: LAB_CERTIFICATES },
       signal,
     }),
   );
@@ -100,6 +104,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
         site,
         "journal",
         FENCED_ENGINE_ADDRESSES[4],
+        site.name,
       );
       return new Set(keys);
     },
@@ -124,6 +129,7 @@ function labOf(
   sites: readonly LabHost[],
   { seed, serviced = true }: WorkloadOptions,
 ): LabConfig {
+  const { certificates = "none", name } = topology.plan;
   const args = ["-f", LAB_PLAN_FILE, "--no-frontend"];
   const agent = (site: LabHost) => ({
     name: "agent",
@@ -133,12 +139,12 @@ function labOf(
   return {
     name: `recovery-${newId().slice(0, 6)}`,
     topology,
-    // These benchmarks query the agents and the store in clear text. drill-against-release.ts measures the cost of TLS.
-    planText: formatPlan({ ...topology.plan, certificates: "none" }),
+    // Benchmarks that query the store do so in clear text.
+    planText: formatPlan({ ...topology.plan, certificates }),
     programs: Object.fromEntries(
       topology.hosts.map((host) => [host.name, sites.includes(host) ? [agent(host)] : []]),
     ),
-    files: {},
+    files: certificates === "required" ? { [LAB_JOIN_TOKEN]: newJoinToken(name) } : {},
     links: "relay",
     disks: "memory",
     diskBytesPerHost: 3 * GIB,
