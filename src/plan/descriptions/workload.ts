@@ -20,7 +20,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
   ),
   "spec.workload.ledgerPassword": keyDescription(
     "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines.",
-    "`required` for a new installation, otherwise `none`",
+    "`required` for a new installation and in a lab without clusters, otherwise `none`",
   ),
   "spec.workload.expendable": keyDescription(
     "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown.",

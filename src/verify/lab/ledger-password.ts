@@ -7,7 +7,7 @@ import { labHostOf, topologyOf } from "./topology.ts";
 /** The lab's clients cannot read the files of a site that is a Kubernetes cluster, so its ledger has no password. */
 export function withLabLedgerPassword(plan: Plan, hasClusters: boolean): Plan {
   if (!supportsLedgerPassword(plan)) return plan;
-  const ledgerPassword = hasClusters ? "none" : (plan.workload.ledgerPassword ?? "none");
+  const ledgerPassword = hasClusters ? "none" : (plan.workload.ledgerPassword ?? "required");
   return { ...plan, workload: { ...plan.workload, ledgerPassword } };
 }
 
