@@ -23,6 +23,8 @@ export interface Subject {
   readonly startServer: (directory: string, signal: AbortSignal) => Promise<DefaultServer>;
   readonly dump: (file: string) => readonly string[];
   readonly peer: (file: string) => readonly string[];
+  /** `outlast restore` does not take the dump, so the restore phase of a rehearsal is measured in its place. */
+  readonly isRehearsalOnly?: true;
   /** The limits relative to the peer's time. Null: the ratio is only reported. */
   readonly restoreMax: number | null;
   readonly rehearsalMax: number | null;

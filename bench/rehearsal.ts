@@ -11,13 +11,16 @@ import { interruptSignal, outlastCommand, runCommandOk } from "../src/platform/r
 import type { RehearsalResult } from "../src/verify/rehearsal/result.ts";
 import { measure, type Measured } from "./backup-pgbackrest/measure.ts";
 import { printLine } from "./backup-server.ts";
-import { COMMAND_WITHIN_MS, type Subject, SUBJECTS } from "./rehearsal-subjects.ts";
-import { type Bar, medianOfAll, ratioBar, report, reported } from "./report.ts";
+import { COMMAND_WITHIN_MS, type Subject, SUBJECTS as POSTGRESQL_SUBJECTS } from "./rehearsal-subjects.ts";
+import { MONGODB_AND_SQLITE_SUBJECTS } from "./rehearsal/mongodb-and-sqlite.ts";
+import { type Bar, medianOfAll, ratioBar, report, reported, timeBar } from "./report.ts";
 
 /** A tenth for the garbage collector's timing. */
 const MEMORY_GROWTH_MAX = 1.1;
+const START_UP_MAX_MS = 1_000;
+const SUBJECTS = [...POSTGRESQL_SUBJECTS, ...MONGODB_AND_SQLITE_SUBJECTS];
 const CONTENDERS = ["peer", "restore", "rehearsal"] as const;
-type Run = Measured & { readonly verificationMs?: number };
+type Run = Measured & { readonly verificationMs?: number; readonly loadMs?: number };
 type Runs = Record<(typeof CONTENDERS)[number], Run[]>;
 
 const { values } = parseArgs({
@@ -55,7 +58,11 @@ const contenders: Record<keyof Runs, (subject: Subject, file: string) => Promise
     await using server = await startServer(join(root, "peer"), signal);
     return await afterSync(() => server.run(peer(file)));
   },
-  async restore(_subject, file) {
+  async restore(subject, file) {
+    if (subject.isRehearsalOnly) {
+      const run = await contenders.rehearsal(subject, file);
+      return { ...run, ms: run.loadMs ?? run.ms };
+    }
     const directory = join(root, "restored");
     const measured = await afterSync(() =>
       runCommandOk(outlastCommand("restore", file, "--to", directory), options),
@@ -67,7 +74,8 @@ const contenders: Record<keyof Runs, (subject: Subject, file: string) => Promise
     const command = outlastCommand("rehearse", file, "--directory", root, "-o", "json");
     let json = "";
     const measured = await afterSync(async () => (json = (await runCommandOk(command, options)).stdout));
-    return { ...measured, verificationMs: (JSON.parse(json) as RehearsalResult).status.verificationMs };
+    const { verificationMs, phasesMs } = (JSON.parse(json) as RehearsalResult).status;
+    return { ...measured, verificationMs, loadMs: phasesMs.restore };
   },
 };
 
@@ -152,6 +160,11 @@ for (const subject of subjects) {
         ? { restore: subject.restoreMax, rehearsal: subject.rehearsalMax }
         : { restore: null, rehearsal: null };
     bars.push(...sizeBars(`${subject.name}, ${sizeMB} MB`, runs, limits));
+    if (subject.isRehearsalOnly) {
+      const extraMs = runs.restore.map(({ ms }, turn) => ms - (runs.peer[turn]?.ms ?? 0));
+      const title = `${subject.name}, ${sizeMB} MB: the load's time beyond the peer's, median`;
+      bars.push(timeBar(title, extraMs, medianOfAll(extraMs), START_UP_MAX_MS));
+    }
     if (smallest !== null)
       bars.push(...growthBars(`${subject.name}, ${sizes[0]} to ${sizeMB} MB`, smallest, runs));
     smallest ??= runs;
