@@ -33,7 +33,12 @@ import { newJournal } from "../rehearsal/steps.ts";
 import { engineWorkload } from "../sites/engine/engine-workload.ts";
 import { loseSiteWithDisks } from "../sites/lab/faults/lose-site.ts";
 import { applicationRoutes } from "../sites/lab/from-backup/application-routes.ts";
-import { drilledSource, hasPlanVersion, wrongVersionError } from "../sites/lab/from-backup/support.ts";
+import {
+  drilledSource,
+  hasPlanVersion,
+  withApplicationCertificate,
+  wrongVersionError,
+} from "../sites/lab/from-backup/support.ts";
 import { userApplication } from "../sites/lab/from-backup/user-application.ts";
 import { withUserApplication } from "../sites/lab/from-backup/workload.ts";
 import { labSites } from "../sites/lab/lab-sites.ts";
@@ -107,7 +112,7 @@ async function run(
     context.cacheDirectory,
   );
   await using lab = await openDrillLab(
-    { ...session, software, signal: context.signal },
+    { ...session, plan: withApplicationCertificate(plan), software, signal: context.signal },
     { ...labOptionsFor(session), sandbox },
   );
   const { topology } = lab.context;

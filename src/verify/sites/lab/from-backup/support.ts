@@ -49,6 +49,10 @@ export function requireDrillFromBackup(plan: Plan, fault: LabFault): void {
     );
 }
 
+/** MariaDB presents one certificate to everybody. With TLS between the sites, it would not be the one that the application trusts. */
+export const withApplicationCertificate = (plan: Plan): Plan =>
+  plan.workload.engine === "mariadb" ? { certificates: "none", ...plan } : plan;
+
 export type DrilledSource = ResolvedSource & { readonly server: NonNullable<ResolvedSource["server"]> };
 
 /** Throws USAGE (exit 2). */
