@@ -11,14 +11,15 @@ import { interruptSignal, outlastCommand, runCommandOk } from "../src/platform/r
 import type { RehearsalResult } from "../src/verify/rehearsal/result.ts";
 import { measure, type Measured } from "./backup-pgbackrest/measure.ts";
 import { printLine } from "./backup-server.ts";
-import { COMMAND_WITHIN_MS, type Subject, SUBJECTS as POSTGRESQL_SUBJECTS } from "./rehearsal-subjects.ts";
+import { COMMAND_WITHIN_MS, type Subject, SUBJECTS as POSTGRESQL_SUBJECTS } from "./rehearsal/subjects.ts";
+import { MARIADB_AND_MYSQL_SUBJECTS } from "./rehearsal/mariadb-and-mysql.ts";
 import { MONGODB_AND_SQLITE_SUBJECTS } from "./rehearsal/mongodb-and-sqlite.ts";
 import { type Bar, medianOfAll, ratioBar, report, reported, timeBar } from "./report.ts";
 
 /** A tenth for the garbage collector's timing. */
 const MEMORY_GROWTH_MAX = 1.1;
 const START_UP_MAX_MS = 1_000;
-const SUBJECTS = [...POSTGRESQL_SUBJECTS, ...MONGODB_AND_SQLITE_SUBJECTS];
+const SUBJECTS = [...POSTGRESQL_SUBJECTS, ...MARIADB_AND_MYSQL_SUBJECTS, ...MONGODB_AND_SQLITE_SUBJECTS];
 const CONTENDERS = ["peer", "restore", "rehearsal"] as const;
 type Run = Measured & { readonly verificationMs?: number; readonly loadMs?: number };
 type Runs = Record<(typeof CONTENDERS)[number], Run[]>;
@@ -160,7 +161,7 @@ for (const subject of subjects) {
         ? { restore: subject.restoreMax, rehearsal: subject.rehearsalMax }
         : { restore: null, rehearsal: null };
     bars.push(...sizeBars(`${subject.name}, ${sizeMB} MB`, runs, limits));
-    if (subject.isRehearsalOnly) {
+    if (subject.rehearsalMax === null) {
       const extraMs = runs.restore.map(({ ms }, turn) => ms - (runs.peer[turn]?.ms ?? 0));
       const title = `${subject.name}, ${sizeMB} MB: the load's time beyond the peer's, median`;
       bars.push(timeBar(title, extraMs, medianOfAll(extraMs), START_UP_MAX_MS));

@@ -5,7 +5,7 @@ import { runCommandOk } from "../../src/platform/runtime/process.ts";
 import { startMongodb } from "../../test/engines/mongodb/server.ts";
 import { NET } from "../../test/support/loopback.ts";
 import { provisionEngine } from "../../test/verify/rehearsal/damage/source.ts";
-import { COMMAND_WITHIN_MS, type DefaultServer, type Subject } from "../rehearsal-subjects.ts";
+import { COMMAND_WITHIN_MS, type DefaultServer, type Subject } from "./subjects.ts";
 
 const HOST = `127.${NET}.0.1`;
 const TABLE_SHARES = [0.4, 0.3, 0.2, 0.1];

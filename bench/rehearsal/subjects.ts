@@ -1,13 +1,13 @@
 // The dumps that bench/rehearsal.ts measures, each with the command that a user would type to load it into a default server.
 import { join } from "node:path";
-import { orThrow } from "../src/core/outcome.ts";
-import { provisionPostgresql } from "../src/engines/postgresql/provision/provision.ts";
-import { asUnprivilegedUser } from "../src/platform/linux/unprivileged-user.ts";
-import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
-import { makeDirectory, removeTree } from "../src/platform/runtime/files/files.ts";
-import { runCommand, runCommandOk, startProcess } from "../src/platform/runtime/process.ts";
-import { until } from "../test/support/until.ts";
-import { printLine } from "./backup-server.ts";
+import { orThrow } from "../../src/core/outcome.ts";
+import { provisionPostgresql } from "../../src/engines/postgresql/provision/provision.ts";
+import { asUnprivilegedUser } from "../../src/platform/linux/unprivileged-user.ts";
+import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
+import { makeDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
+import { runCommand, runCommandOk, startProcess } from "../../src/platform/runtime/process.ts";
+import { until } from "../../test/support/until.ts";
+import { printLine } from "../backup-server.ts";
 
 /** A new server with default settings. Disposing of it removes its data. */
 export interface DefaultServer extends AsyncDisposable {
