@@ -95,7 +95,7 @@ export function mariadbWorkload({ directory }: RigAgents): SecuredWorkload {
       ),
     async replicationIsEncrypted(primary, standbys) {
       const open =
-        "SELECT 1 FROM mysql.user WHERE User REGEXP '^(outlast$|replica-|joining-)' AND ssl_type <> 'X509'";
+        "SELECT 1 FROM mysql.user WHERE User REGEXP '^(outlast$|replica-|joining-)' AND BINARY ssl_type <> 'X509'";
       // The agent has two accounts for its own server.
       const isRequired = (await rowsAt(primary, open)).length === 2;
       const statuses = await Promise.all(standbys.map((site) => rowsAt(site, "SHOW SLAVE STATUS")));
