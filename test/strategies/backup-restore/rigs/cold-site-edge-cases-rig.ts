@@ -49,7 +49,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
   await serves("paris");
   await notes.make("paris");
   await createRigRepository(directory);
-  const withoutBackup = await failOver("london");
+  const withoutBackup = await failOver("london", "--depose-primary");
 
   await notes.write("paris", "a");
   await backUp("paris");

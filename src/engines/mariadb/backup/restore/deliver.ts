@@ -1,6 +1,8 @@
 // Writes the option file of a restored data directory and builds the command that starts a server on it.
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import { definiteError } from "../../../../core/outcome.ts";
+import { ifMissing } from "../../../../platform/runtime/files/expected-errors.ts";
+import { usageError, definiteError } from "../../../../core/outcome.ts";
 import { shellQuote } from "../../../../core/text/shell-quote.ts";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
 import { canListen } from "../../../../platform/runtime/can-listen.ts";
@@ -31,6 +33,18 @@ const SOCKET_FILE = "mariadbd.sock";
 const WRITE_PRIVATELY = 'chmod go= "$2" && umask 077 && exec cat >"$1"';
 /** sun_path holds 108 bytes. */
 const SOCKET_MAX_BYTES = 107;
+
+/** Only its owner can make the directory private, which otherwise would fail after the whole restore. */
+export async function requireOwnDirectory(dataDirectory: string): Promise<void> {
+  const stats = await stat(dataDirectory).catch(ifMissing(null));
+  const userId = process.getuid?.();
+  if (stats === null || userId === 0 || stats.uid === userId) return;
+  throw usageError(
+    "this directory belongs to another user, so the server's socket in it cannot be made private",
+    dataDirectory,
+    "restore into a new subdirectory of it",
+  );
+}
 
 export function refuseUnsupportedDelivery(
   delivery: RestoreDelivery | undefined,

@@ -10,7 +10,7 @@ import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { type BinlogStopPoint, stopPointAt, ambiguousIntervalAt } from "../binlog/stop-points.ts";
 import { checkedReplay } from "./checked-replay.ts";
-import { deliverMariadbRestore, refuseUnsupportedDelivery } from "./deliver.ts";
+import { deliverMariadbRestore, refuseUnsupportedDelivery, requireOwnDirectory } from "./deliver.ts";
 import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
@@ -22,6 +22,7 @@ import { displayTableName, quoteTableName } from "../rows/statements.ts";
 export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> {
   const { choice, directory, progress, resumableSteps = UNRECORDED_STEPS } = task;
   refuseUnsupportedDelivery(task.delivery, directory);
+  await requireOwnDirectory(directory);
   const startedMs = clock.nowMs();
   // After a crash, a replica cannot determine whether it applied the last DDL statement.
   if (resumableSteps.inPlaceState()?.stage === "replaying")
