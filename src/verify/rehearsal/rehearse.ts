@@ -198,6 +198,15 @@ function withoutSecrets(observed: Observations, mask: (text: string) => string):
   };
 }
 
+async function resolveWithProgress(
+  spec: RehearsalSpec,
+  { directory }: Workspace,
+  context: RehearsalContext,
+): Promise<ResolvedSource[]> {
+  await using _progress = showProgress("finding and fetching the backups", directory, context);
+  return await resolveSources(spec, directory, context);
+}
+
 async function run(
   spec: RehearsalSpec,
   baselineOptions: BaselineOptions,
@@ -230,10 +239,7 @@ async function run(
     hostData = await findHostData(spec, workspace, context);
     const { hiddenFiles, hiddenPaths } = hostData;
     [start, journal] = [clock.wall(), newJournal(spec, hiddenPaths, clock)];
-    const fetching = showProgress("finding and fetching the backups", workspace.directory, context);
-    const sources = await resolveSources(spec, workspace.directory, context).finally(
-      fetching[Symbol.asyncDispose],
-    );
+    const sources = await resolveWithProgress(spec, workspace, context);
     dumps = sources.flatMap(({ spec: { name }, backup }) =>
       backup.kind === "dump" ? [{ name, ...backup }] : [],
     );

@@ -72,7 +72,11 @@ export function mariadbWorkload({ directory }: RigAgents): SecuredWorkload {
   const root = rootSessions(directory);
   async function rowsAt(site: RigSiteName, text: string): Promise<RowDataPacket[]> {
     const connection = await root.connect(site);
-    return (await connection.query<RowDataPacket[]>(text).finally(() => connection.end()))[0];
+    try {
+      return (await connection.query<RowDataPacket[]>(text))[0];
+    } finally {
+      await connection.end();
+    }
   }
   return {
     async startWriting(primary, onWritten) {

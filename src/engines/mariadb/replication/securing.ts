@@ -49,7 +49,7 @@ const passwordValidationStep: StepFinder = async ({ connections, signal }) => {
     row === undefined
       ? null
       : {
-          obstacle: `the plugin ${row["name"]} may reject the sites' new password: until the workload is secured, remove it from this server's settings, and run 'UNINSTALL PLUGIN ${row["name"]}' there`,
+          obstacle: `the plugin ${String(row["name"])} may reject the sites' new password: until the workload is secured, remove it from this server's settings, and run 'UNINSTALL PLUGIN ${String(row["name"])}' there`,
         },
   );
 };
