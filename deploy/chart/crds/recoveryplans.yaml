@@ -260,7 +260,7 @@ spec:
                         pattern: ^(?:role|database|subscription|table) .+$
                     ledgerPassword:
                       type: string
-                      description: "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines. Default: `required` for a new installation, otherwise `none`."
+                      description: "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines. Default: `required` for a new installation and in a lab without clusters, otherwise `none`."
                       enum:
                         - required
                         - none
