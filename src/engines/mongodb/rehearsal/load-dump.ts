@@ -100,7 +100,7 @@ function loadError({ file }: DumpPart, log: string): OutlastError {
     return unreadableDumpError(file.path, `the dump is truncated or damaged: ${damage}`);
   return definiteError(
     "BACKUP_NOT_LOADED",
-    1,
+    3,
     "mongorestore failed; the error is printed only to standard error, because it may quote a document",
     file.path,
     "correct the cause that the error names, and take a new dump",
