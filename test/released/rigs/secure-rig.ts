@@ -99,7 +99,8 @@ async function drill(agents: RigAgents): Promise<SecureReport> {
   const securingFrom = writes.length;
   const currentEpoch = async () => Number(/"epoch": ?(\d+)/.exec(await run("status", "-o", "json"))?.[1]);
   const epochBefore = await currentEpoch();
-  const kills = await secureWithKills(agents, sites, first);
+  // MariaDB has switched over by the time that an agent is killed, and killing the new primary's would cause a failover.
+  const kills = await secureWithKills(agents, sites, plan.workload.engine === "mariadb" ? primary : first);
   await untilStatusPasses();
   const epochsOpened = (await currentEpoch()) - epochBefore;
   const whileSecuring = writes.slice(securingFrom);
