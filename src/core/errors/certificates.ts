@@ -142,6 +142,13 @@ export const CERTIFICATE_ERRORS = {
       "The site communicates in clear text, although the plan has neither 'certificates: none' nor a tunnel.",
     remedy: "Store one join token on every site and gateway, and run 'outlast secure'.",
   },
+  PASSWORD_EXPOSED: {
+    exitCodes: [5],
+    meaning:
+      "The workload uses TLS and a join token, but the consensus store still holds the sites' password from before. Only 'outlast secure' replaces it by itself.",
+    remedy:
+      "Run 'outlast credentials rotate'. If the engine cannot change the password, restore a backup into a new workload.",
+  },
   SECURE_REFUSED: {
     exitCodes: [4],
     meaning:

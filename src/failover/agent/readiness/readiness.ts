@@ -6,7 +6,7 @@ import { type FailoverAgentOptions, requireReplication } from "../loop/options.t
 import { servedEpoch } from "../member/commit-probe.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { unreviewedRestoreProblems, unreviewedWriteProblems } from "../standby/unreviewed-writes.ts";
-import { syncEnginePassword } from "../store/engine-password.ts";
+import { newExposedPasswordCheck, syncEnginePassword } from "../store/engine-password.ts";
 import { certificateProblems } from "./certificate.ts";
 import { newDatabaseCheck } from "./databases.ts";
 import { diskProblems } from "./disks.ts";
@@ -121,6 +121,14 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     { name: "divergent writes", run: () => unreviewedWriteProblems(options.dataDirectory) },
     { name: "restored backups", run: () => unreviewedRestoreProblems(options.dataDirectory) },
     { name: "the password file", run: syncPassword },
+    ...(spec.passwordFile === undefined
+      ? []
+      : [
+          {
+            name: "the stored password",
+            run: newExposedPasswordCheck(context.storeClient, replication.rotatesPassword === true),
+          },
+        ]),
     ...peers.map((peer) => ({
       name: `site ${peer.name}`,
       run: newPeerCheck(peer, plan.self.address),

@@ -5,6 +5,7 @@ import { chmod, chown } from "node:fs/promises";
 import { orThrow } from "../../../core/outcome.ts";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { invalidJoinToken, workloadSecret } from "../../../platform/certificates/join-token.ts";
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
@@ -157,4 +158,29 @@ export async function replaceExposedPassword(
     (await rotateEnginePassword(options, signal, firstNonce()));
   if (revision === null) throw new Error("the consensus store has not confirmed the new password");
   return revision;
+}
+
+/**
+ * Returns a readiness check for a site that has a join token and uses only TLS. If the store still holds the password itself, the workload
+ * got there without 'outlast secure', and whoever read the store or the network before may know it.
+ */
+export function newExposedPasswordCheck(
+  storeClient: Pick<StoreClient, "readKeys">,
+  canRotate: boolean,
+): (signal: AbortSignal) => Promise<SiteProblem[]> {
+  const problem = warningProblem(
+    "PASSWORD_EXPOSED",
+    "the sites' password was not replaced when the workload changed to TLS, so others may know it",
+    canRotate
+      ? "run 'outlast credentials rotate'"
+      : "restore a backup into a new workload, which has its own password",
+  );
+  let stored: "unknown" | "password" | "nonce" = "unknown";
+  return async (signal) => {
+    if (stored === "nonce" || tokenFingerprint() === null || !hasReachedTlsStage("secured")) return [];
+    const read = await storeClient.readKeys({ keys: [KEY] }, signal);
+    const value = read.kind === "done" ? read.value.entries.find(({ key }) => key === KEY)?.value : undefined;
+    if (value !== undefined) stored = value.startsWith(NONCE_PREFIX) ? "nonce" : "password";
+    return stored === "password" ? [{ ...problem, unverified: true }] : [];
+  };
 }
