@@ -27,15 +27,8 @@ import { secretMasker } from "./secrets.ts";
 import { showProgress } from "./show-progress.ts";
 import { type ResolvedSource, resolveSources, type SourceContext } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
-import {
-  type Journal,
-  newJournal,
-  recordAftermath,
-  startApplication,
-  startCopies,
-  type StepContext,
-  updateSource,
-} from "./steps.ts";
+import { type Journal, newJournal, updateSource } from "./journal.ts";
+import { recordAftermath, startApplication, startCopies, type StepContext } from "./steps.ts";
 import {
   createWorkspace,
   removeLeftoverWorkspaces,

@@ -22,7 +22,8 @@ import {
 import { summariseList } from "./report/wording.ts";
 import { resolveSources } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
-import { newJournal, restoreSource } from "./steps.ts";
+import { newJournal } from "./journal.ts";
+import { restoreSource } from "./steps.ts";
 import { removeLeftoverWorkspaces } from "./workspace.ts";
 
 export interface RestoredDump {

@@ -1,7 +1,6 @@
 // The steps of a rehearsal in its environment: restore, start, check. Each records what it observes, and throws if the next cannot run.
-import { formatRepositoryLocation } from "../../core/backup.ts";
 import { definiteError, OutlastError, usageError } from "../../core/outcome.ts";
-import { failing, type Problem } from "../../core/problem.ts";
+import { failing } from "../../core/problem.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
@@ -11,36 +10,11 @@ import { isCausedByHost, isHostProblem } from "./blame.ts";
 import { dataDirectoryOf, type Environment, type EnvironmentPlan } from "./environment.ts";
 import type { ProbeResult } from "./inside/protocol.ts";
 import { describeTotals, totalRows } from "./inventory/compare.ts";
-import {
-  type CheckResult,
-  failedCheckProblems,
-  type Observations,
-  type Phase,
-  PHASES,
-  type SourceResult,
-} from "./result.ts";
+import { type Journal, notRun, updateSource } from "./journal.ts";
+import { type CheckResult, failedCheckProblems } from "./result.ts";
 import { showProgress } from "./show-progress.ts";
 import type { ResolvedSource, SourceContext } from "./sources.ts";
-import type { CheckSpec, Probe, RehearsalSpec } from "./spec.ts";
-
-type TimedPart = Phase | "verification";
-
-/** The observations while they are being made. Whatever has not happened yet counts as unknown. */
-export interface Journal extends Observations {
-  readonly phasesMs: Record<Phase, number>;
-  readonly sources: SourceResult[];
-  readonly services: Observations["services"][number][];
-  readonly checks: CheckResult[];
-  unresolvedNames: readonly string[];
-  verificationMs: number;
-  readonly limitations: string[];
-  readonly problems: Problem[];
-  isUntested: boolean;
-  /** Adds the time since the last call to a phase, and returns it. */
-  endPhase(phase: TimedPart): number;
-  /** A problem that `isOfHost` is no failure of the backup, and leaves it untested. */
-  addProblems(problems: readonly Problem[], location: string, isOfHost?: (problem: Problem) => boolean): void;
-}
+import type { CheckSpec, Probe } from "./spec.ts";
 
 export interface StepContext extends EnvironmentPlan, SourceContext {
   readonly environment: Environment;
@@ -70,72 +44,6 @@ const ACTIVITIES = {
   start: "starting",
   verification: "verifying",
 } as const;
-
-const notRun = ({ name, probe }: CheckSpec): CheckResult => ({
-  name,
-  kind: probe.kind,
-  passed: null,
-  reason: null,
-  output: null,
-});
-
-export function newJournal(
-  { sources, services, checks }: RehearsalSpec,
-  hiddenPaths: Journal["hiddenPaths"],
-  clock: Clock,
-): Journal {
-  let phaseStartMs = clock.nowMs();
-  const phasesMs = Object.fromEntries(PHASES.map((phase) => [phase, 0])) as Record<Phase, number>;
-  const journal: Journal = {
-    phasesMs,
-    verificationMs: 0,
-    sources: sources.map(({ name, repository }) => ({
-      name,
-      location: formatRepositoryLocation(repository.storage),
-      engine: null,
-      version: null,
-      backup: null,
-      dataTime: null,
-      isRestored: false,
-      identity: null,
-      additions: [],
-      omittedTables: [],
-      inventory: null,
-      comparedWith: null,
-    })),
-    services: services.map(({ name }) => ({ name, readyAfterMs: null })),
-    checks: checks.map(notRun),
-    unresolvedNames: [],
-    hiddenPaths,
-    limitations: [],
-    problems: [],
-    isUntested: false,
-    endPhase(phase) {
-      const tookMs = Math.round(clock.nowMs() - phaseStartMs);
-      phaseStartMs += tookMs;
-      if (phase === "verification") journal.verificationMs += tookMs;
-      else phasesMs[phase] += tookMs;
-      return tookMs;
-    },
-    addProblems(problems, location, isOfHost = isHostProblem) {
-      for (const problem of problems) {
-        journal.isUntested ||= isOfHost(problem);
-        journal.problems.push({
-          ...problem,
-          location,
-          ...(isOfHost(problem) ? { severity: "unknown" } : {}),
-        });
-      }
-    },
-  };
-  return journal;
-}
-
-export function updateSource({ sources }: Journal, name: string, changes: Partial<SourceResult>): void {
-  const index = sources.findIndex((source) => source.name === name);
-  const source = sources[index];
-  if (source !== undefined) sources[index] = { ...source, ...changes };
-}
 
 /** Runs a step for one database, directory or service. If it fails, shows that one's log, and names it in the error. */
 async function step(

@@ -29,7 +29,7 @@ import {
 } from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
-import { newJournal } from "../rehearsal/steps.ts";
+import { newJournal } from "../rehearsal/journal.ts";
 import { engineWorkload } from "../sites/engine/engine-workload.ts";
 import { loseSiteWithDisks } from "../sites/lab/faults/lose-site.ts";
 import { applicationRoutes } from "../sites/lab/from-backup/application-routes.ts";

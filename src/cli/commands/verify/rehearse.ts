@@ -40,6 +40,7 @@ import { rehearsalProofSubject } from "../../../verify/proof/load-subject.ts";
 import { rehearsalProof, rehearsalScope, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
 import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
+import { collect } from "../../options/parsers.ts";
 
 interface Options extends CommandLineRehearsal, BackupSourceOptions {
   readonly file?: string;
@@ -65,8 +66,6 @@ const BACKUP_OPTIONS = [
   "serverVersion",
 ];
 const FILE_OPTIONS = ["name", "check", "verify", "records"];
-
-const collect = (text: string, previous: readonly string[] = []): string[] => [...previous, text];
 
 async function selectRehearsal(
   backup: string | undefined,

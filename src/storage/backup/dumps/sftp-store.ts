@@ -8,6 +8,7 @@ import type { DumpContext, DumpPlace } from "./contract.ts";
 import type { StoredEntry } from "./items.ts";
 import { splitPattern } from "./pattern.ts";
 import { failureReason, requireInstalled, runTool } from "./tools.ts";
+import { DAY_MS } from "./names.ts";
 
 const SSH_OPTIONS = [
   "-oBatchMode=yes",
@@ -20,7 +21,6 @@ const LISTING_MAX_BYTES = 256 * 2 ** 20;
 /** With -n, the client formats each line itself, whatever the server is. */
 const LISTED = /^([-dl])\S+ +\S+ +\S+ +\S+ +(\d+) (\w{3} +\d+) +(?:(\d\d:\d\d)|(\d{4})) (.+)$/;
 const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
 
 /** sftp takes wildcards in quotes literally. */
 const quote = (path: string): string => `"${path.replaceAll(/["\\]/g, "\\$&")}"`;

@@ -19,7 +19,8 @@ import { readRemedy, writeRemedy } from "../../../storage/proof/remedies.ts";
 import { openRecordFiles } from "../../../storage/proof/store.ts";
 import { summariseList } from "../report/wording.ts";
 import type { ResolvedSource } from "../sources.ts";
-import { type StepContext, updateSource } from "../steps.ts";
+import { updateSource } from "../journal.ts";
+import type { StepContext } from "../steps.ts";
 import { comparedTables, findLosses, isExempt, qualifiedName, withEarlierCounts } from "./compare.ts";
 import { isOlderBackup } from "./series.ts";
 

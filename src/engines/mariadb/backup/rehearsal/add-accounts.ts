@@ -1,15 +1,9 @@
 // Creates the accounts that a dump needs and lacks.
 import type { DumpLoadTask } from "../../../backup/rehearsal-contract.ts";
-import { mariadbLiteral } from "../../config/settings.ts";
+import { accountName, mariadbLiteral } from "../../config/settings.ts";
 import { quoteMariadbIdentifier } from "../base/column-values.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
-import {
-  accountName,
-  describeObjects,
-  displayAccount,
-  listStoredObjects,
-  missingDefiners,
-} from "./definers.ts";
+import { describeObjects, displayAccount, listStoredObjects, missingDefiners } from "./definers.ts";
 import { listUserDatabases } from "./inventory.ts";
 import type { ServerProduct } from "./products.ts";
 
@@ -19,7 +13,7 @@ export async function addLoadAccount(
   { loadUser }: ServerProduct,
 ): Promise<(() => Promise<void>) | null> {
   if (loadUser === "root") return null;
-  const name = accountName(loadUser, "localhost");
+  const name = accountName({ user: loadUser, host: "localhost" });
   await query(`CREATE OR REPLACE USER ${name}`);
   await query(`GRANT ALL ON *.* TO ${name} WITH GRANT OPTION`);
   // Dumps of accounts have GRANT PROXY, and this session may not pass that privilege on.
@@ -66,13 +60,13 @@ export async function addApplicationLogin(
   { user, password = "" }: Pick<DumpLoadTask, "user" | "password">,
 ): Promise<string[]> {
   if (user === null) return [];
-  await query(`CREATE USER IF NOT EXISTS ${accountName(user, "%")}`);
+  await query(`CREATE USER IF NOT EXISTS ${accountName({ user, host: "%" })}`);
   for (const { host } of await query(
     `SELECT Host AS host FROM mysql.user WHERE User = ${mariadbLiteral(user)}`,
   )) {
-    const name = accountName(user, String(host));
+    const name = accountName({ user, host: String(host) });
     await query(`ALTER USER ${name} IDENTIFIED BY ${mariadbLiteral(password)} ACCOUNT UNLOCK`);
     await query(`GRANT ALL ON *.* TO ${name}`);
   }
-  return [`the account ${accountName(user, "%")} with all privileges, for the application`];
+  return [`the account ${accountName({ user, host: "%" })} with all privileges, for the application`];
 }

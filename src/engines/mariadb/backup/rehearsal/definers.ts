@@ -1,5 +1,5 @@
 // Lists the views, triggers, routines and events, and finds those whose DEFINER is no account. Using one fails with error 1449.
-import { mariadbLiteral } from "../../config/settings.ts";
+import { accountName, mariadbLiteral } from "../../config/settings.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import { isUserDatabase } from "./inventory.ts";
 import type { ServerProduct } from "./products.ts";
@@ -21,10 +21,8 @@ export interface StoredObject {
   readonly body: string | null;
 }
 
-export const accountName = (user: string, host: string): string =>
-  `${mariadbLiteral(user)}@${mariadbLiteral(host)}`;
 export const displayAccount = ({ user, host }: Account): string =>
-  host === "" ? mariadbLiteral(user) : accountName(user, host);
+  host === "" ? mariadbLiteral(user) : accountName({ user, host });
 
 const QUERIES = {
   view: "SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, DEFINER AS definer, SECURITY_TYPE AS security FROM information_schema.VIEWS",

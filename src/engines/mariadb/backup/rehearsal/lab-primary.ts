@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import type { Connection, RowDataPacket } from "mysql2/promise";
 import { makeDirectory, readText, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
 import type { CopyServerSpec, LabPrimarySpec } from "../../../backup/rehearsal-contract.ts";
-import { mariadbLiteral } from "../../config/settings.ts";
+import { accountName, mariadbLiteral } from "../../config/settings.ts";
 import { userOptionFile } from "../../config/user-config.ts";
 import { AGENT_ACCOUNT, LEDGER_USER, mariadbLayout, standbyOfAccount } from "../../layout.ts";
 import {
@@ -18,7 +18,7 @@ import { ledgerNameTakenError } from "../../../backup/ledger-name-taken.ts";
 import { NON_TRANSACTIONAL_TABLES } from "../../status/non-transactional-tables.ts";
 import { currentPreparedXa } from "../base/prepared-xa.ts";
 import { WITHOUT_RISKY_PLUGINS } from "../isolated-server.ts";
-import { type Account, accountName } from "./definers.ts";
+import type { Account } from "./definers.ts";
 
 /** The user's SQL checks log in as this account. */
 export const CHECK_ACCOUNT = "outlast_checks";
@@ -60,7 +60,7 @@ function accountStatements(accounts: readonly Account[]): string[] {
     all.slice(0, 1),
   );
   return [
-    ...accounts.filter(isOutlasts).map(({ user, host }) => `DROP USER ${accountName(user, host)}`),
+    ...accounts.filter(isOutlasts).map(({ user, host }) => `DROP USER ${accountName({ user, host })}`),
     ...firstOfEachUser.filter(({ host }) => host !== "%").flatMap(twinStatements),
     "FLUSH PRIVILEGES",
   ];
@@ -71,7 +71,10 @@ function dumpLoginStatements(accounts: readonly Account[], login: LabPrimarySpec
   if (login === null) return [];
   const hosts = new Set([...accounts.filter(({ user }) => user === login.user).map(({ host }) => host), "%"]);
   return [...hosts].flatMap((host) =>
-    applicationAccount(accountName(login.user, host), `IDENTIFIED BY ${mariadbLiteral(login.password)}`),
+    applicationAccount(
+      accountName({ user: login.user, host }),
+      `IDENTIFIED BY ${mariadbLiteral(login.password)}`,
+    ),
   );
 }
 
@@ -114,8 +117,8 @@ export async function prepareLabSeed(
     "SET GLOBAL gtid_slave_pos = ''",
     ...accountStatements(accounts),
     ...(spec.isFromDump ? dumpLoginStatements(accounts, dumpLogin) : []),
-    ...administrator(accountName("root", "localhost")),
-    ...applicationAccount(accountName(CHECK_ACCOUNT, "%")),
+    ...administrator(accountName({ user: "root", host: "localhost" })),
+    ...applicationAccount(accountName({ user: CHECK_ACCOUNT, host: "%" })),
   ];
   for (const statement of statements) await connection.query(statement);
   await writeLabOptions(spec);

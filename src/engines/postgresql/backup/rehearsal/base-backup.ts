@@ -10,7 +10,7 @@ import {
   readText,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
-import { isExecutableFile, runCommand, runCommandOk } from "../../../../platform/runtime/process.ts";
+import { runCommand, runCommandOk } from "../../../../platform/runtime/process.ts";
 import { SCAN_WITHIN_MS, unreadableDumpError } from "../../../backup/dump-file.ts";
 import {
   type DumpHeader,
@@ -38,6 +38,7 @@ import { readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
 import { restoredDatabaseProblems } from "../restore/host-problems.ts";
 import { linkTablespaces } from "../restore/roll-forward.ts";
 import { userDatabases } from "./inventory.ts";
+import { clientProgram } from "./load-part.ts";
 
 const MANIFEST = "backup_manifest";
 /** With these, the server would follow production, or use production's tablespaces. */
@@ -49,18 +50,10 @@ export async function recogniseBaseBackup(path: string): Promise<DumpHeader | nu
 }
 
 /** Returns false if the backup has no manifest. */
-async function verifyManifest(
-  { programs, dataDirectory, file }: DumpLoadTask,
-  signal: AbortSignal,
-): Promise<boolean> {
+async function verifyManifest(task: DumpLoadTask, signal: AbortSignal): Promise<boolean> {
+  const { dataDirectory, file } = task;
   if ((await fileSize(join(dataDirectory, MANIFEST))) === null) return false;
-  const program = programs["pg_verifybackup"] ?? "";
-  if (!(await isExecutableFile(program)))
-    throw hostCannotTestError(
-      "this PostgreSQL installation has no pg_verifybackup",
-      programs["postgres"] ?? "",
-      "install its client package; if it is in Outlast's cache, delete its directory there so that it is fetched again",
-    );
+  const program = await clientProgram(task, "pg_verifybackup");
   // The recovery itself checks the WAL.
   const argv = [program, "--exit-on-error", "--no-parse-wal", "--quiet", dataDirectory];
   const { code, stderr } = await runCommand(argv, { signal, timeoutMs: SCAN_WITHIN_MS });

@@ -42,7 +42,10 @@ const DISCARD = ["sh", "-c", "cat >/dev/null"];
 
 export const loadLogOf = ({ logDirectory }: DumpLoadTask): string => join(logDirectory, "log");
 
-async function clientProgram({ programs }: DumpLoadTask, name: "psql" | "pg_restore"): Promise<string> {
+export async function clientProgram(
+  { programs }: DumpLoadTask,
+  name: "psql" | "pg_restore" | "pg_verifybackup",
+): Promise<string> {
   const program = programs[name];
   if (program !== undefined && (await isExecutableFile(program))) return program;
   throw hostCannotTestError(
