@@ -4,7 +4,8 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { provisionFromHostOrConda } from "../../src/engines/shared/provision-host-or-conda.ts";
+import { hostOrCondaServers } from "../../src/engines/shared/copy-servers/host-or-conda.ts";
+import { provisionCopyFrom } from "../../src/engines/shared/copy-servers/provision.ts";
 import { removeTree } from "../../src/platform/runtime/files/files.ts";
 import { findExecutable } from "../../src/platform/runtime/process.ts";
 
@@ -13,13 +14,13 @@ after(() => removeTree(directory));
 await writeFile(join(directory, "server"), "#!/bin/sh\necho v8.10.2\n", { mode: 0o755 });
 
 const provide = (version: string | null, orLater: boolean, ...tools: readonly string[]) =>
-  provisionFromHostOrConda({
+  provisionCopyFrom(hostOrCondaServers({
     title: "Example",
     programs: ["server", ...tools],
     versionOutputPattern: /^v(\S+)/,
     condaPackages: () => ["example"],
     hostPackages: "example-server",
-  })({ version, orLater }, AbortSignal.timeout(30_000), {
+}))({ version, orLater }, AbortSignal.timeout(30_000), {
     cacheDirectory: directory,
     progress: () => undefined,
     findProgram: (name) => findExecutable(name, [directory]),

@@ -81,7 +81,7 @@ export interface DumpLoadTask extends CopyLocation, DumpPart {
   readonly user: string | null;
   /** That role's password, for an engine that cannot accept any. */
   readonly password?: string | undefined;
-  /** The directory will be used in production, so it must be synced, and have ordinary settings and authentication. */
+  /** The directory will be used in production, so it must have ordinary settings and authentication. The caller syncs it. */
   readonly isDurable?: boolean;
 }
 

@@ -4,7 +4,7 @@ import { failing } from "../../core/problem.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
-import { runCommandOk } from "../../platform/runtime/process.ts";
+import { chownTree, ROOT_OWNER } from "../../platform/runtime/files/chown-tree.ts";
 import { backupDriverForEngine } from "../../storage/backup/drivers.ts";
 import { isCausedByHost, isHostProblem } from "./blame.ts";
 import { dataDirectoryOf, type Environment, type EnvironmentPlan } from "./environment.ts";
@@ -29,7 +29,6 @@ export interface StepContext extends EnvironmentPlan, SourceContext {
 
 const BUILT_IN_CHECK_MS = 24 * 3_600_000;
 const TIME_QUERY_MS = 3_600_000;
-const CHOWN_WITHIN_MS = 3_600_000;
 /** Many servers listen before their workers have loaded the application. */
 const CRASH_WATCH_MS = 3_000;
 /** The errors of a restore that include the server's message about a statement. */
@@ -120,7 +119,7 @@ export async function restoreSource(
     journal.addProblems(restored.problems ?? [], name);
     // Root gets the files back with their owners, but the environment has only one user.
     if (server === null && isRealRoot())
-      await runCommandOk(["chown", "-hR", "0:0", "--", directory], { signal, timeoutMs: CHOWN_WITHIN_MS });
+      await chownTree(directory, ROOT_OWNER, signal);
   });
   journal.phasesMs.fetch -= replayedMs;
   journal.phasesMs.replay += replayedMs;

@@ -4,7 +4,6 @@
 //   postgres -C shared_memory_size   parses and validates every setting, and loads shared_preload_libraries and the TLS files
 //   postgres --check                 allocates shared memory and semaphores
 import { readFile } from "node:fs/promises";
-import { totalmem } from "node:os";
 import { join, resolve } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { SettingChanges } from "../../../core/failover/setting-changes.ts";
@@ -16,6 +15,7 @@ import {
   foreignOwner,
   type FileOwner,
 } from "../../../platform/runtime/files/file-owner.ts";
+import { usableMemoryBytes } from "../../../platform/runtime/memory.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
@@ -127,7 +127,7 @@ async function runTestStart(
   async function memoryProblem(memoryMb: number): Promise<string | null> {
     const hugePages = await valueOf("huge_pages");
     if (memoryMb === running?.memoryMb && hugePages === running.hugePages) return null;
-    const machineMb = Math.floor(Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2 ** 20);
+    const machineMb = Math.floor(usableMemoryBytes() / 2 ** 20);
     if (memoryMb > machineMb)
       return `the server would need ${memoryMb} MB of shared memory, and this machine has ${machineMb} MB`;
     // The running server holds the huge pages that its next start will reuse.

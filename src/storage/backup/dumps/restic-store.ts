@@ -4,7 +4,7 @@ import * as z from "zod";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { isRealRoot } from "../../../platform/linux/real-root.ts";
 import { resticReleases } from "../../../platform/runtime/directories.ts";
-import { runCommandOk } from "../../../platform/runtime/process.ts";
+import { chownTree, ROOT_OWNER } from "../../../platform/runtime/files/chown-tree.ts";
 import { provideRestic } from "../repository/restic-binary.ts";
 import { type ResticCalls, resticCalls } from "../repository/restic-calls.ts";
 import { listResticSnapshots } from "../repository/restic-listing.ts";
@@ -138,10 +138,7 @@ export async function openSnapshotPlace(
         }
         // Root gets the files back with their owners, but the isolated environment has only one user.
         if (isRealRoot())
-          await runCommandOk(["chown", "-hR", "0:0", "--", directory], {
-            signal,
-            timeoutMs: TRANSFER_WITHIN_MS,
-          });
+          await chownTree(directory, ROOT_OWNER, signal);
         return directory;
       },
     },

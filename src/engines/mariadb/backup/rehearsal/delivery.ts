@@ -1,10 +1,10 @@
 // Gives a directory that a dump is loaded into to the user who will run the server.
+import { chownTree } from "../../../../platform/runtime/files/chown-tree.ts";
 import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
-import { runCommand, runCommandOk } from "../../../../platform/runtime/process.ts";
+import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { DeliveryLocation, DumpDelivery } from "../../../backup/rehearsal-contract.ts";
 import { mariadbStartCommand } from "../restore/deliver.ts";
 
-const CHOWN_WITHIN_MS = 3_600_000;
 
 export async function planMariadbDelivery(
   { dataDirectory, programs }: DeliveryLocation,
@@ -18,10 +18,7 @@ export async function planMariadbDelivery(
     user: code === 0 ? stdout.trim() : "root",
     async finish() {
       if (owner !== null)
-        await runCommandOk(["chown", "-hR", `${owner.uid}:${owner.gid}`, "--", `${dataDirectory}/`], {
-          signal,
-          timeoutMs: CHOWN_WITHIN_MS,
-        });
+        await chownTree(dataDirectory, owner, signal);
       return await mariadbStartCommand(programs, dataDirectory, false);
     },
   };

@@ -1,6 +1,5 @@
-// Loads scripts into a new data directory, without syncing until the end.
+// Loads scripts into a new data directory, without syncing.
 import { open } from "node:fs/promises";
-import { totalmem } from "node:os";
 import { join } from "node:path";
 import { type Problem, unverified, warning } from "../../../../core/problem.ts";
 import {
@@ -9,7 +8,8 @@ import {
   readText,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
-import { runCommandOk, startProcess } from "../../../../platform/runtime/process.ts";
+import { usableMemoryBytes } from "../../../../platform/runtime/memory.ts";
+import { startProcess } from "../../../../platform/runtime/process.ts";
 import { pipedInto, unreadableDumpError } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, DumpPart, LoadedDump } from "../../../backup/rehearsal-contract.ts";
 import { type IsolatedMariadb, startIsolatedServer } from "../isolated-server.ts";
@@ -25,7 +25,6 @@ import { decodeScriptText, filterScript, newScriptFacts, type ScriptFacts } from
 const MIB = 2 ** 20;
 /** The server touches only as much of it as the data needs. */
 const BUFFER_POOL_MAX_BYTES = 4_096 * MIB;
-const SYNC_WITHIN_MS = 24 * 3_600_000;
 /** The default of max_allowed_packet in MariaDB. */
 const PACKET_DEFAULT_BYTES = 16 * MIB;
 
@@ -132,14 +131,13 @@ async function loadServer(
 ): Promise<LoadedDump> {
   const { dataDirectory: directory, programs, isDurable = false } = task;
   await product.initialise(task, signal);
-  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
   await using server = await startIsolatedServer(
     { product: product.title, binary: programs[product.server] ?? "", directory, signal },
     {
       ...product.dumpSettings,
       ...product.bulkSettings,
       "innodb-strict-mode": strictMode,
-      "innodb-buffer-pool-size": `${Math.floor(Math.min(memoryBytes / 8, BUFFER_POOL_MAX_BYTES) / MIB)}M`,
+      "innodb-buffer-pool-size": `${Math.floor(Math.min(usableMemoryBytes() / 8, BUFFER_POOL_MAX_BYTES) / MIB)}M`,
     },
   );
   const [{ version } = {}] = await server.query("SELECT VERSION() AS version");
@@ -157,10 +155,8 @@ async function loadServer(
     ...(facts.hasAccounts || product.acceptsAnyLogin ? [] : await addApplicationLogin(server.query, task)),
   ];
   await server.stop();
-  if (isDurable) {
+  if (isDurable)
     await writeFileAtomic(join(directory, RESTORED_OPTION_FILE), formatOptionFile(product.dumpSettings));
-    await runCommandOk(["sync", "--file-system", directory], { signal, timeoutMs: SYNC_WITHIN_MS });
-  }
   return {
     additions,
     omittedTables,

@@ -9,8 +9,9 @@ import {
   type SoftwareSource,
 } from "../../../../platform/provisioning/sources.ts";
 import type { RehearsalDriver } from "../../../backup/rehearsal-contract.ts";
-import { provisionAtLeast, type SeriesSource } from "../../../shared/provision-at-least.ts";
-import { provisionFromHostOrConda } from "../../../shared/provision-host-or-conda.ts";
+import { packagedServers, type SeriesSource } from "../../../shared/copy-servers/packaged.ts";
+import { hostOrCondaServers } from "../../../shared/copy-servers/host-or-conda.ts";
+import { provisionCopyFrom } from "../../../shared/copy-servers/provision.ts";
 import { MARIADB } from "../../provision.ts";
 
 const SERIES = ["12.3", "12.2", "12.1", "12.0", ...MARIADB.series, "10.6"];
@@ -59,12 +60,9 @@ const fromDebianRelease: SeriesSource = async (
   return { version: cached.version, programs, source: cached.source };
 };
 
-export const provisionMariadbCopy: RehearsalDriver["provision"] = provisionAtLeast(
-  { ...MARIADB, series: SERIES, unusableReason: () => null },
-  fromDebianRelease,
-);
+export const provisionMariadbCopy: RehearsalDriver["provision"] = provisionCopyFrom(packagedServers({ ...MARIADB, series: SERIES, unusableReason: () => null }, fromDebianRelease));
 
-export const provisionMysqlCopy: RehearsalDriver["provision"] = provisionFromHostOrConda({
+export const provisionMysqlCopy: RehearsalDriver["provision"] = provisionCopyFrom(hostOrCondaServers({
   title: "MySQL",
   programs: ["mysqld", "mysql"],
   versionOutputPattern: /Ver (\d+\.\d+\.\d+)\b(?!.*MariaDB)/,
@@ -73,4 +71,4 @@ export const provisionMysqlCopy: RehearsalDriver["provision"] = provisionFromHos
       ? ["mysql=5.7"] // the package was split in 8.0
       : ["mysql-server", "mysql-client"].map((name) => (series === null ? name : `${name}=${series}`)),
   hostPackages: "MySQL's server and client",
-});
+}));

@@ -1,10 +1,11 @@
 // Loads the dumps of one backup into a new PostgreSQL cluster. Nothing is synced before the end, and the bulk settings are never stored.
-import { totalmem, userInfo } from "node:os";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
 import { clearDirectory, readText, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
 import { syncWhileWriting } from "../../../../platform/runtime/files/syncfs.ts";
+import { usableMemoryBytes } from "../../../../platform/runtime/memory.ts";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import { SCAN_WITHIN_MS } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, LoadedDump } from "../../../backup/rehearsal-contract.ts";
@@ -32,7 +33,7 @@ host all all ::1/128 scram-sha-256
 `;
 
 function bulkSettings() {
-  const memoryMB = Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2 ** 20;
+  const memoryMB = usableMemoryBytes() / 2 ** 20;
   const sortMB = Math.max(64, Math.min(SORT_MEMORY_MAX_MB, Math.floor(memoryMB / 8 / LOAD_JOBS)));
   return {
     fsync: "off",

@@ -2,7 +2,8 @@
 import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
 import type { RehearsalDriver } from "../../../backup/rehearsal-contract.ts";
-import { provisionAtLeast, type SeriesSource } from "../../../shared/provision-at-least.ts";
+import { packagedServers, type SeriesSource } from "../../../shared/copy-servers/packaged.ts";
+import { provisionCopyFrom } from "../../../shared/copy-servers/provision.ts";
 import { provisionBinaries } from "../../../shared/provision-binaries.ts";
 import { installNewerSeries, isNewerSeries, NEWER_CACHE } from "../../provision/newer-series.ts";
 import { POSTGRESQL } from "../../provision/provision.ts";
@@ -30,7 +31,7 @@ const fromNewerCache: SeriesSource = async (series, signal, options) => {
   const cached = await provisionBinaries(BINARIES, series, signal, { ...options, ...onlyCache });
   return cached.kind === "done" ? cached.value : null;
 };
-const provisionSeries = provisionAtLeast(BINARIES, fromNewerCache);
+const provisionSeries = provisionCopyFrom(packagedServers(BINARIES, fromNewerCache));
 
 export const provisionCopyServer: RehearsalDriver["provision"] = async (wanted, signal, options) => {
   const server = await provisionSeries(wanted, signal, options);

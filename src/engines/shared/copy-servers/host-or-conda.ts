@@ -1,31 +1,26 @@
-// Provides a server and its tools for a rehearsal: those on PATH, or else conda-forge's, which are installed into the cache.
+// The servers of an engine that is only rehearsed: the one on PATH, and conda-forge's, which are installed into the cache.
 // A series is the first two numbers of a version, such as "8.4".
 import { realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { OutlastError } from "../../core/outcome.ts";
+import { OutlastError } from "../../../core/outcome.ts";
 import {
   CONDA_FORGE,
   CONDA_PREFIX,
   condaForgeProblem,
   installCondaPackages,
-} from "../../platform/provisioning/conda-forge.ts";
+} from "../../../platform/provisioning/conda-forge.ts";
 import {
   type CachedSoftware,
   findCachedSoftware,
   installFromSources,
   type SoftwareSource,
   unusableSoftware,
-} from "../../platform/provisioning/sources.ts";
-import { findExecutable, runCommand } from "../../platform/runtime/process.ts";
-import {
-  type CopyInstallation,
-  hostCannotTestError,
-  type RehearsalDriver,
-} from "../backup/rehearsal-contract.ts";
+} from "../../../platform/provisioning/sources.ts";
+import { findExecutable, runCommand } from "../../../platform/runtime/process.ts";
+import type { CopyInstallation } from "../../backup/rehearsal-contract.ts";
+import type { ServerSource } from "./provision.ts";
 
-export interface ProgramSet {
-  /** The display name, such as "MongoDB". */
-  readonly title: string;
+export interface ProgramSet extends Pick<ServerSource, "title" | "prefersInstalled"> {
   /** The first is the server, which reports the version. */
   readonly programs: readonly [string, ...string[]];
   /** Extracts the version from the server's --version output. It must not match another product's server of the same name. */
@@ -71,24 +66,19 @@ const condaInstallation = (set: ProgramSet, { directory, version }: CachedSoftwa
   source: CONDA_FORGE,
 });
 
-/** The result throws HOST_CANNOT_TEST if no source has a suitable version. */
-export const provisionFromHostOrConda =
-  (set: ProgramSet): RehearsalDriver["provision"] =>
-  async ({ version, orLater }, signal, options) => {
-    const { cacheDirectory, progress, findProgram = findExecutable, allowsDownload = true } = options;
-    const wanted = version === null ? null : seriesOf(version);
-    const isSuitable = (found: { readonly version: string }): boolean => {
-      const order = seriesOf(found.version).localeCompare(wanted ?? "", "en", { numeric: true });
-      return wanted === null || order === 0 || (orLater && order > 0);
-    };
-    const onHost = await findOnHost(set, findProgram, signal);
-    if (typeof onHost !== "string" && isSuitable(onHost)) return onHost;
-    const reasons = [`PATH: ${typeof onHost === "string" ? onHost : `the version is ${onHost.version}`}`];
-
-    const sourceOf = (series: string | null): SoftwareSource => ({
+export const hostOrCondaServers = (set: ProgramSet): ServerSource => ({
+  title: set.title,
+  seriesOf,
+  prefersInstalled: set.prefersInstalled,
+  substitutes: async () => [null],
+  async provide({ series, suits }, signal, options) {
+    const { cacheDirectory, progress, findProgram = findExecutable, allowsDownload } = options;
+    // The version comes from a backup's header, and becomes part of a path.
+    if (series !== null && !/^\d+(?:\.\d+)?$/.test(series)) return "that is not a version";
+    const source: SoftwareSource = {
       name: CONDA_FORGE,
       directory: join(cacheDirectory, "engines", `conda-${set.programs[0]}-${series ?? "newest"}`),
-      skipReason: () => (allowsDownload ? condaForgeProblem(findProgram) : "downloads are disabled"),
+      skipReason: () => condaForgeProblem(findProgram),
       async install(staging) {
         const specs = set.condaPackages(series);
         const bin = await installCondaPackages({ specs, withDependencies: true }, staging);
@@ -96,25 +86,20 @@ export const provisionFromHostOrConda =
         if (installed === null) throw unusableSoftware(`${set.programs[0]} does not start`, bin);
         return installed;
       },
-    });
-    // The version comes from a backup's header, and becomes part of a path.
-    const exact = wanted !== null && /^\d+(?:\.\d+)?$/.test(wanted) ? [sourceOf(wanted)] : [];
-    const newest = sourceOf(null);
-    for (const source of [...exact, newest]) {
+    };
+    const onHost = await findOnHost(set, findProgram, signal);
+    const reason = `PATH: ${typeof onHost === "string" ? onHost : `the version is ${onHost.version}`}`;
+    if (allowsDownload === false) {
       const cached = await findCachedSoftware([source]);
-      if (cached !== null && isSuitable(cached)) return condaInstallation(set, cached);
+      const installed = [typeof onHost === "string" ? [] : onHost, cached ? condaInstallation(set, cached) : []];
+      return installed.flat().find(({ version }) => suits(seriesOf(version))) ?? reason;
     }
-    const title = wanted === null ? set.title : `${set.title} ${wanted}${orLater ? " or later" : ""}`;
-    for (const source of wanted === null || orLater ? [...exact, newest] : exact) {
-      const installed = await installFromSources(title, [source], { signal, progress });
-      if (installed.kind === "unavailable") reasons.push(...installed.reasons);
-      else if (installed.kind !== "done") throw new OutlastError(installed.failure);
-      else if (isSuitable(installed.value)) return condaInstallation(set, installed.value);
-      else reasons.push(`${CONDA_FORGE}: the newest version is ${installed.value.version}`);
-    }
-    throw hostCannotTestError(
-      `${title} is not available: ${[...new Set(reasons)].join("; ")}`,
-      `PATH, ${CONDA_FORGE}`,
-      `install ${set.hostPackages}, and put ${set.programs.join(" and ")} on PATH; or install micromamba, with which Outlast fetches the versions that conda-forge has`,
-    );
-  };
+    const title = `${set.title} ${series ?? ""}`.trim();
+    const installed = await installFromSources(title, [source], { signal, progress });
+    if (installed.kind === "unavailable") return [reason, ...installed.reasons].join("; ");
+    if (installed.kind !== "done") throw new OutlastError(installed.failure);
+    return condaInstallation(set, installed.value);
+  },
+  remedy: () =>
+    `install ${set.hostPackages}, and put ${set.programs.join(" and ")} on PATH; or install micromamba, with which Outlast fetches the versions that conda-forge has`,
+});
