@@ -98,7 +98,7 @@ export const VERIFY_REHEARSALS_ERRORS = {
   INVENTORY_SHRANK: {
     exitCodes: [1],
     meaning:
-      "Since the last passing rehearsal, a database or table has vanished from the backup, or a table with at least 1 000 rows has fallen below a tenth.",
+      "Since the last passing rehearsal, a database or table has vanished from the backup, or a table with at least 1 000 rows has fallen below a tenth. On a first run, the newest backup lacks a dump that earlier backups have.",
     remedy:
       "Check the job that takes the backup. If the change is intended, repeat the rehearsal once with `--accept-inventory`, or with `--exempt-table` for a table such as a queue.",
   },

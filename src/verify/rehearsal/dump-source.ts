@@ -22,8 +22,15 @@ export interface DumpBackup extends DumpPart {
   readonly identity: BackupIdentity;
   /** What the names and times of the files show. */
   readonly problems: readonly Problem[];
+  /** The last dump of each database that the job used to write, and that this backup lacks. */
+  readonly discontinuedDumps: readonly string[];
   /** The time that it took to find, fetch and unpack. */
   readonly fetchMs: number;
+}
+
+export interface AgeLimits {
+  readonly rpoMs: number | null;
+  readonly expectsRecentDumps: boolean;
 }
 
 /** A nightly job may be late, and the clocks change twice a year. */
@@ -58,12 +65,15 @@ function partsOf(dumps: readonly UnpackedDump[], { name, dump }: SourceSpec): Du
 }
 
 /** Pure. A file's time can show that its data is too old, but never that it is new enough. */
-export function staleDumpProblems(
+function staleDumpProblems(
   { identity, latestMs, intervalMs }: Omit<ObtainedBackup, "dumps" | "omitted">,
-  { maxAgeMs, rpoMs }: { readonly maxAgeMs: number | undefined; readonly rpoMs: number | null },
+  { maxAgeMs, rpoMs, expectsRecentDumps }: AgeLimits & Pick<SourceSpec, "maxAgeMs">,
   nowMs: number,
 ): Problem[] {
-  const usualMs = intervalMs === null ? null : Math.max(DEFAULT_AGE_MIN_MS, INTERVALS_ALLOWED * intervalMs);
+  const usualMs =
+    intervalMs === null && !expectsRecentDumps
+      ? null
+      : Math.max(DEFAULT_AGE_MIN_MS, INTERVALS_ALLOWED * (intervalMs ?? 0));
   const limitMs = maxAgeMs === undefined ? (rpoMs ?? usualMs) : Math.min(maxAgeMs, rpoMs ?? maxAgeMs);
   if (latestMs === null || limitMs === null || nowMs - latestMs <= limitMs) return [];
   const origin =
@@ -71,7 +81,9 @@ export function staleDumpProblems(
       ? "the limit is"
       : limitMs === rpoMs
         ? "the RPO objective is"
-        : "the intervals of the earlier backups allow";
+        : intervalMs === null
+          ? "the default limit is"
+          : "the intervals of the earlier backups allow";
   return [
     failing(
       "REHEARSAL_BACKUP_STALE",
@@ -126,7 +138,7 @@ async function dumpBytes(path: string): Promise<number> {
 export async function resolveDumps(
   spec: SourceSpec,
   obtained: ObtainedBackup,
-  { rpoMs, fetchMs }: { readonly rpoMs: number | null; readonly fetchMs: number },
+  { fetchMs, ...limits }: AgeLimits & { readonly fetchMs: number },
   context: DumpContext,
 ) {
   const { dumps, identity, latestMs, omitted } = obtained;
@@ -148,7 +160,7 @@ export async function resolveDumps(
   const problems = [
     ...staleDumpProblems(
       obtained,
-      { maxAgeMs: spec.maxAgeMs, rpoMs },
+      { ...limits, maxAgeMs: spec.maxAgeMs },
       Date.parse(context.clock.wall()) - fetchMs,
     ),
     ...omittedDumpProblems(omitted),
@@ -159,7 +171,16 @@ export async function resolveDumps(
       compareVersions(part.header.version ?? "0", newest.header.version ?? "0") > 0 ? part : newest,
     first,
   );
-  const backup: DumpBackup = { kind: "dump", ...first, following, identity, problems, fetchMs };
+  const discontinuedDumps = omitted.flatMap((each) => (each.wasRegular && !each.mayBelong ? each.name : []));
+  const backup: DumpBackup = {
+    kind: "dump",
+    ...first,
+    following,
+    identity,
+    problems,
+    discontinuedDumps,
+    fetchMs,
+  };
   let bytes = 0;
   for (const { file } of dumps) bytes += await dumpBytes(file.path);
   return { spec, engine, backup, bytes, server: await provideDumpServer(spec, engine, header, context) };

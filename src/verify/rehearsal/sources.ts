@@ -22,7 +22,7 @@ import { openDumpPlace } from "../../storage/backup/dumps/locate.ts";
 import { asHostError, obtainNewestBackup } from "../../storage/backup/dumps/obtain.ts";
 import { openSnapshotPlace } from "../../storage/backup/dumps/restic-store.ts";
 import { noSpaceError } from "../../storage/backup/dumps/tools.ts";
-import { type DumpBackup, resolveDumps } from "./dump-source.ts";
+import { type AgeLimits, type DumpBackup, resolveDumps } from "./dump-source.ts";
 import type { RehearsalSpec, SourceSpec } from "./spec.ts";
 import { watchDiskSpace } from "./workspace.ts";
 
@@ -163,7 +163,7 @@ async function watchingDisk<T>(context: DumpContext, work: (context: DumpContext
 
 async function resolveSource(
   spec: SourceSpec,
-  rpoMs: number | null,
+  limits: AgeLimits,
   context: DumpContext,
 ): Promise<ResolvedSource> {
   const location = formatRepositoryLocation(spec.repository.storage);
@@ -190,20 +190,26 @@ async function resolveSource(
   return await resolveDumps(
     spec,
     obtained,
-    { rpoMs, fetchMs: Math.floor(context.clock.nowMs() - startMs) },
+    { ...limits, fetchMs: Math.floor(context.clock.nowMs() - startMs) },
     context,
   );
 }
 
 /** Dumps are fetched and unpacked below `workspace`. */
 export async function resolveSources(
-  { sources, isTogether, objectives }: RehearsalSpec,
+  { sources, isTogether, objectives, expectsRecentDumps = false }: RehearsalSpec,
   workspace: string,
   context: SourceContext & Pick<DumpContext, "clock">,
 ): Promise<ResolvedSource[]> {
   const workDirectory = await makeDirectory(join(workspace, "dumps"), 0o700);
   const resolved: ResolvedSource[] = [];
   for (const spec of sources)
-    resolved.push(await resolveSource(spec, objectives.rpoMs, { ...context, workDirectory }));
+    resolved.push(
+      await resolveSource(
+        spec,
+        { rpoMs: objectives.rpoMs, expectsRecentDumps },
+        { ...context, workDirectory },
+      ),
+    );
   return isTogether && resolved.length > 1 ? atCommonRecoveryPoint(resolved) : resolved;
 }

@@ -21,6 +21,8 @@ export interface RehearsalSpec {
   /** With "schema", tables are only listed, and no rows, pages or indexes are read. */
   readonly verify: "full" | "schema";
   readonly objectives: { readonly rtoMs: number | null; readonly rpoMs: number | null };
+  /** The run is one of a series that nothing else keeps from passing on an old dump, so even a single dump has an age limit. */
+  readonly expectsRecentDumps?: boolean;
 }
 
 /** A backup to restore. */

@@ -118,8 +118,7 @@ export async function restoreSource(
     replayedMs = Math.floor(restored.replayedMs);
     journal.addProblems(restored.problems ?? [], name);
     // Root gets the files back with their owners, but the environment has only one user.
-    if (server === null && isRealRoot())
-      await chownTree(directory, ROOT_OWNER, signal);
+    if (server === null && isRealRoot()) await chownTree(directory, ROOT_OWNER, signal);
   });
   journal.phasesMs.fetch -= replayedMs;
   journal.phasesMs.replay += replayedMs;

@@ -156,7 +156,7 @@ test("joined dumps go into their own databases, with their definers, and a durab
 });
 
 test("a dump with accounts keeps them as they are, also if a view needs one before it is loaded", async () => {
-  for (const options of ["-R -A", "-R --system=users --databases store"]) {
+  for (const options of ["-A", "-R -A", "-R --system=users --databases store"]) {
     const { additions, start } = await load(await dump(options));
     assert.doesNotMatch(additions.join(), /author/);
     await using server = await start();

@@ -1,7 +1,7 @@
 // Finds, fetches and unpacks backups as teams keep them. The load is left to the other tests, so no server runs here.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdir, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -303,7 +303,7 @@ test("the names in an archive, or of fetched files, show the backup's age and wh
   for (const backup of [await obtain(directory, "b.tar"), await obtain(root, "fetch", { fetch })]) {
     assert.equal(backup.latestMs, Date.parse("2024-12-02T12:00:00Z"));
     assert.equal(backup.intervalMs, 86_400_000);
-    assert.deepEqual(backup.omitted, [{ name: "c-20241130.sql", mayBelong: false }]);
+    assert.deepEqual(backup.omitted, [{ name: "c-20241130.sql", mayBelong: false, wasRegular: true }]);
   }
 });
 
@@ -317,6 +317,8 @@ test("the newest dated directory is fetched from an SFTP server", async (t) => {
   const { dumps, identity } = await obtain(root, server.address(directory));
   assert.deepEqual(dumps.map(({ name }) => basename(name)).toSorted(), ["c.sql.gz.", 'café "a" [1].sql']);
   assert.ok(Math.abs(Date.parse(identity.time ?? "") - Date.parse(clock.wall())) < 120_000);
+  const copy = dumps.find(({ name }) => name.endsWith(".sql"))?.file.path ?? "";
+  assert.ok(statSync(copy).mtimeMs <= Date.parse(identity.time ?? ""), "a download keeps the file's time");
   assert.equal((await obtain(root, server.url(`${directory}/*/c.sql.gz.*`))).dumps.length, 1);
   await assert.rejects(
     obtain(root, server.address(`${directory}/*.dump`)),

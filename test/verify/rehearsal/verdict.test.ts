@@ -1,7 +1,7 @@
 // Tests what a rehearsal concludes from night to night, and the evidence that it leaves.
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, utimes, writeFile } from "node:fs/promises";
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -115,6 +115,27 @@ test("without a file, a backup is compared with the last passing one of its seri
   assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
   const next = await expectExit(0, await dump("shop-2026-01-03.dump", "-T", "jobs", "-T", "notes"));
   assert.deepEqual(next.status.limitations, [`Exempt from the comparison (backup): ${queue}.`]);
+});
+
+test("a single old dump passes when it is tried by hand, but not in a named series", async () => {
+  await utimes(join(rig.root, await dump("latest.dump")), 1e9, 1e9);
+  await expectExit(0, "latest.dump");
+  const { status } = await expectExit(1, "latest.dump", "--name", "nightly");
+  assert.deepEqual(
+    status.problems.map(({ code }) => code),
+    ["REHEARSAL_BACKUP_STALE"],
+  );
+});
+
+test("a first run fails if the newest night lacks a database, until that is accepted", async () => {
+  for (const name of ["2026-01-01/shop", "2026-01-01/crm", "2026-01-02/shop"]) {
+    await mkdir(join(rig.root, "nights", name, ".."), { recursive: true });
+    await dump(`nights/${name}.dump`);
+  }
+  const nights = ["nights", "--max-age", "36500d"];
+  assert.match((await expectExit(1, ...nights)).json, /2026-01-01.crm.dump has vanished/);
+  await expectExit(0, ...nights, "--accept-inventory");
+  await expectExit(0, ...nights);
 });
 
 test("a host that cannot test a backup is neither a pass nor a failure, in every format and in the status", async () => {

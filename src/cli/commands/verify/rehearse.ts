@@ -138,7 +138,11 @@ async function run(backup: string | undefined, options: Options, command: Comman
       acceptsLosses: options.acceptInventory === true,
       exemptTables: options.exemptTable ?? [],
     } as const;
-    return Object.assign(await rehearse(spec, baselines, context), { spec });
+    // An RPO objective or a schedule sets its own limit on the age of the data.
+    const schedules =
+      spec.objectives.rpoMs === null ? await schedulesOf(subject, signal, pending?.schedules) : [];
+    const expectsRecentDumps = (subject !== null || options.name !== undefined) && schedules.length === 0;
+    return Object.assign(await rehearse({ ...spec, expectsRecentDumps }, baselines, context), { schedules });
   }
   await using rehearsal = await begin().catch(async (cause: unknown) => {
     if (subject === null) throw cause;
@@ -146,12 +150,10 @@ async function run(backup: string | undefined, options: Options, command: Comman
     await store(subject, unfinishedRehearsalProof(subject, facts)).catch(warnIfNotStored(printProgress));
     throw cause;
   });
-  const { spec, enterCommand } = rehearsal;
+  const { schedules, enterCommand } = rehearsal;
   const { metadata, status } = rehearsal.result;
-  // An RPO objective has already judged the age of the data.
-  const needsAgeLimit = spec.objectives.rpoMs === null && status.outcome !== "failed";
-  const schedules = needsAgeLimit ? await schedulesOf(subject, signal, pending?.schedules) : [];
-  const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
+  const stale =
+    status.outcome === "failed" ? [] : staleBackupProblems(status.sources, metadata.start, schedules, null);
   const judged = withDoubts(rehearsal.result, stale);
   const result = withDoubts(
     judged,

@@ -91,7 +91,10 @@ export const hostOrCondaServers = (set: ProgramSet): ServerSource => ({
     const reason = `PATH: ${typeof onHost === "string" ? onHost : `the version is ${onHost.version}`}`;
     if (allowsDownload === false) {
       const cached = await findCachedSoftware([source]);
-      const installed = [typeof onHost === "string" ? [] : onHost, cached ? condaInstallation(set, cached) : []];
+      const installed = [
+        typeof onHost === "string" ? [] : onHost,
+        cached ? condaInstallation(set, cached) : [],
+      ];
       return installed.flat().find(({ version }) => suits(seriesOf(version))) ?? reason;
     }
     const title = `${set.title} ${series ?? ""}`.trim();

@@ -8,14 +8,16 @@ export const sqliteRehearsalDriver: RehearsalDriver = {
   defaultPort: 0,
   recogniseDump: recogniseSqliteDump,
   recogniseDirectory: recogniseSqliteDirectory,
-  provision: provisionCopyFrom(hostOrCondaServers({
-    title: "SQLite",
-    programs: ["sqlite3"],
-    versionOutputPattern: /^(3\.\d+\.\d+) /,
-    condaPackages: (series) => [series === null ? "sqlite" : `sqlite=${series}`],
-    hostPackages: "the package sqlite3 (sqlite on RPM systems)",
-prefersInstalled: true,
-})),
+  provision: provisionCopyFrom(
+    hostOrCondaServers({
+      title: "SQLite",
+      programs: ["sqlite3"],
+      versionOutputPattern: /^(3\.\d+\.\d+) /,
+      condaPackages: (series) => [series === null ? "sqlite" : `sqlite=${series}`],
+      hostPackages: "the package sqlite3 (sqlite on RPM systems)",
+      prefersInstalled: true,
+    }),
+  ),
   loadDump: loadSqliteDump,
   serve: serveSqliteCopy,
 };

@@ -194,7 +194,7 @@ test("the pieces are in order, and SQLite's log stays with its database", () => 
 test("a series gives its longest recent interval, what the run lacks, and a bound on the data's time", () => {
   const chosen = choose("", "s-20270101.sql s-20270104.sql c-20270104.sql s-20270105.sql");
   assert.equal(chosen?.intervalMs, 72 * HOUR_MS);
-  assert.deepEqual(chosen?.omitted, [{ name: "c-20270104.sql", mayBelong: false }]);
+  assert.deepEqual(chosen?.omitted, [{ name: "c-20270104.sql", mayBelong: false, wasRegular: true }]);
   assert.equal(chosen?.latestMs, Date.parse("2027-01-06T12:00:00Z"));
   assert.equal(choose("", "s-20270108.sql@3")?.latestMs, NOW_MS - 3 * HOUR_MS);
   assert.equal(choose("", "s-20270101.sql")?.intervalMs, null);
@@ -234,6 +234,22 @@ test("what is left out is listed, with whether it may belong to the newest backu
     "old.sql false",
   ]);
   assert.deepEqual(omitted("s-20261201.sql@900 s.sql@2"), ["s.sql true"]);
+});
+
+test("a database that the job used to dump is told from a dump that was taken by hand", () => {
+  for (const [entries, expected] of [
+    ["s-20270107.sql c-20270107.sql s-20270108.sql", ["c-20270107.sql"]],
+    ["c-20270101.sql c-20270102.sql s-20270107.sql s-20270108.sql", ["c-20270102.sql"]],
+    ["2027-01-07/s.sql 2027-01-07/c.sql 2027-01-08/s.sql", ["2027-01-07/c.sql"]],
+    ["manual-20261201.sql old.sql@99 s-20270107.sql s-20270108.sql", []],
+    ["2027-01-07/k3Xa.sql 2027-01-08/Zp0q.sql", []],
+    ["2027-01-06/s.sql 2027-01-07/ 2027-01-08/s.sql 2027-01-08/c.sql", []],
+  ] as const)
+    assert.deepEqual(
+      choose("", entries)?.omitted.flatMap(({ name, wasRegular }) => (wasRegular ? name : [])),
+      expected,
+      entries,
+    );
 });
 
 test("backups that are kept longer do not lengthen the interval", () => {

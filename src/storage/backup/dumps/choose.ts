@@ -5,7 +5,7 @@
 import { type BackupItem, backupItems, type StoredEntry } from "./items.ts";
 import { DAY_MS, dateInName, hasUuid, latestMsInName, seriesOf } from "./names.ts";
 import type { NamePattern } from "./pattern.ts";
-import { INTERVAL_MIN_MS, type NewestRun, newestRun, type SeriesMember } from "./run.ts";
+import { INTERVAL_MIN_MS, type NewestRun, newestRun, type OmittedDump, type SeriesMember } from "./run.ts";
 
 /** A file or directory that a backup job wrote in one run. */
 interface Candidate extends SeriesMember {
@@ -85,6 +85,22 @@ function withoutDailyCopies(dated: readonly Candidate[]): Candidate[] {
   );
 }
 
+/** Returns the dumps that earlier dated directories have, and that those of the run lack. */
+function omittedInDirectories(dated: readonly Candidate[], run: NewestRun<Candidate>): OmittedDump[] {
+  const { omitted, ambiguity } = newestRun(
+    dated
+      .filter(({ series }) => run.members.some((member) => member.series === series))
+      .flatMap(({ items, timeMs }) =>
+        items.map(({ name, kind }) => ({ name, kind, series: seriesOf(name), timeMs })),
+      )
+      .filter(({ kind }) => kind !== "empty"),
+  );
+  const loaded = new Set(run.members.flatMap(({ items }) => items.map(({ name }) => seriesOf(name))));
+  return omitted
+    .filter(({ name, wasRegular }) => ambiguity === null && wasRegular && !loaded.has(seriesOf(name)))
+    .map((each) => ({ ...each, mayBelong: false }));
+}
+
 function chooseCandidates(candidates: readonly Candidate[], pattern: NamePattern): NewestRun<Candidate> {
   const { dated = [], undated = [] } = Object.groupBy(candidates, ({ isDated }) =>
     isDated ? "dated" : "undated",
@@ -115,7 +131,12 @@ function chooseCandidates(candidates: readonly Candidate[], pattern: NamePattern
     members: [...run.members, ...overwritten],
     omitted: [
       ...run.omitted,
-      ...[...newer, ...old].map((each) => ({ name: each.name, mayBelong: newer.includes(each) })),
+      ...omittedInDirectories(dated, run),
+      ...[...newer, ...old].map((each) => ({
+        name: each.name,
+        mayBelong: newer.includes(each),
+        wasRegular: false,
+      })),
     ],
   };
 }

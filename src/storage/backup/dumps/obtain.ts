@@ -1,6 +1,8 @@
 // Turns a place in which backups land into the dumps of the newest one.
 //
 //   list ─► choose ─► fetch ─► checksum ─► list again ─► decrypt and unpack ─► recognise
+import { utimes } from "node:fs/promises";
+import { join } from "node:path";
 import type { BackupIdentity } from "../../../core/api/proof-record.ts";
 import { formatRepositoryLocation } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
@@ -96,7 +98,12 @@ export async function obtainNewestBackup(
     bytes > (await diskSpace(context.workDirectory)).freeBytes
   )
     throw noSpaceError(context);
-  const root = await store.fetch(chosen.items, await newWorkDirectory(context));
+  const copies = await newWorkDirectory(context);
+  const root = await store.fetch(chosen.items, copies);
+  // Only the files' times show that the end marker of a mongodump directory is that of an earlier run.
+  if (root === copies)
+    for (const file of files)
+      await utimes(join(root, file.name), file.modifiedMs / 1_000, file.modifiedMs / 1_000);
   const checksum = await backupChecksum(
     root,
     files.map((file) => file.name),

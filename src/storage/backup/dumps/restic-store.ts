@@ -137,8 +137,7 @@ export async function openSnapshotPlace(
           });
         }
         // Root gets the files back with their owners, but the isolated environment has only one user.
-        if (isRealRoot())
-          await chownTree(directory, ROOT_OWNER, signal);
+        if (isRealRoot()) await chownTree(directory, ROOT_OWNER, signal);
         return directory;
       },
     },

@@ -11,6 +11,8 @@ export interface OmittedDump {
   readonly name: string;
   /** It is so recent that the newest backup may be incomplete without it. */
   readonly mayBelong: boolean;
+  /** The job used to write it: its name recurs, or the previous run had it. Any other may be a dump that was taken by hand. */
+  readonly wasRegular: boolean;
 }
 
 export interface NewestRun<Member> {
@@ -52,12 +54,17 @@ export function newestRun<Member extends SeriesMember>(members: readonly Member[
   const all = [...Map.groupBy(sorted, ({ series }) => series).values()];
   const ageMs = (member: Member | undefined) => (sorted[0]?.timeMs ?? 0) - (member?.timeMs ?? 0);
   const [lastIntervalMs = DAY_MS] = intervalsOf(all[0] ?? []);
+  const runMs = Math.min(lastIntervalMs, DAY_MS) / 2;
   const { current = [], older = [] } = Object.groupBy(all, ([newest]) =>
-    ageMs(newest) < Math.min(lastIntervalMs, DAY_MS) / 2 ? "current" : "older",
+    ageMs(newest) < runMs ? "current" : "older",
   );
-  const omitted = older
-    .flatMap((series) => series.slice(0, 1))
-    .map((member) => ({ name: member.name, mayBelong: ageMs(member) < SAME_NIGHT_MS }));
+  const omitted = older.flatMap((series) =>
+    series.slice(0, 1).map((member) => ({
+      name: member.name,
+      mayBelong: ageMs(member) < SAME_NIGHT_MS,
+      wasRegular: intervalsOf(series).length > 0 || Math.abs(ageMs(member) - lastIntervalMs) < runMs,
+    })),
+  );
   const intervals = current.flatMap(scheduleIntervalMs);
   return {
     members: current.flatMap((series) => series.slice(0, 1)),

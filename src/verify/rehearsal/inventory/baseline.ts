@@ -138,7 +138,12 @@ export async function compareWithBaseline(
   const exemptTables = [
     ...new Set([...(before?.exemptTables ?? []), ...options.exemptTables.filter((each) => known.has(each))]),
   ];
-  const losses = before === null ? [] : findLosses(before, inventory, exemptTables);
+  // Without a baseline, only the names of the earlier dumps can show that a database is missing.
+  const discontinued = source.backup.kind === "dump" ? source.backup.discontinuedDumps : [];
+  const losses =
+    before === null
+      ? discontinued.map((dump) => `the database of ${dump} has vanished`)
+      : findLosses(before, inventory, exemptTables);
   const backup = identity && { name: identity.name, time: identity.time };
   const isOlder = backup !== null && before?.backup != null && isOlderBackup(backup, before.backup);
 
@@ -158,7 +163,7 @@ export async function compareWithBaseline(
       failing("DUMP_FILTERED", `the dump leaves out the rows of ${summariseList(omitted)}`, FILTER_REMEDY),
     );
   if (losses.length > 0) {
-    const what = `since the rehearsal ${before?.rehearsal}, ${summariseList(losses)}`;
+    const what = `since ${before === null ? "the earlier backups" : `the rehearsal ${before.rehearsal}`}, ${summariseList(losses)}`;
     if (options.acceptsLosses) state("Accepted with --accept-inventory", what);
     else if (isOlder) state("Older than the backup that passed last", what);
     else report(failing("INVENTORY_SHRANK", what, LOSS_REMEDY));

@@ -61,7 +61,9 @@ export function headline({ status: { outcome, rtoMs, services, problems } }: Reh
       : "The application recovered and passed its checks";
   if (outcome === "untested") return "This host cannot test the backup, which may be sound.";
   if (problems.some(({ code }) => code === "INVENTORY_SHRANK"))
-    return "The backup lacks data that the last passing one had.";
+    return "The backup lacks data that an earlier one had.";
+  if (problems.some(({ code, severity }) => code === "REHEARSAL_BACKUP_STALE" && severity === "failing"))
+    return "The newest backup is too old.";
   if (rtoMs === null)
     return outcome === "inconclusive"
       ? "It could not be shown that the recovery succeeded."

@@ -1,5 +1,6 @@
 // Runs one command, night after night, on a bucket in which a job puts dated, compressed and encrypted dumps of two databases.
 import assert from "node:assert/strict";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
@@ -123,3 +124,23 @@ for (const [engine, { start, addCrm, dump }] of Object.entries(ENGINES))
     await minio.mc("rm", objectOf("shop", 0), objectOf("shop", 1), objectOf("crm", 1));
     assert.match((await rehearse(1)).failures, /^REHEARSAL_BACKUP_STALE /);
   });
+
+test("the records and the last passing inventory are kept on S3", async () => {
+  const records = ["--name", "shop", "--records", `s3:${ENDPOINT}/backups/records`];
+  async function rehearse(...tables: string[]) {
+    const statements = tables.map((table) => `CREATE TABLE ${table} AS SELECT 1 AS id;\n`).join("");
+    const marker = "-- PostgreSQL database dump";
+    await writeFile(join(rig.root, "shop.sql"), `--\n${marker}\n--\n${statements}${marker} complete\n`);
+    // Each run has a state directory of its own, as on a new CI runner.
+    const state = await mkdtemp(join(rig.root, "state-"));
+    return await rig.run(["shop.sql", ...records], { ...AWS, OUTLAST_STATE: state });
+  }
+  const first = await rehearse("orders", "notes");
+  assert.deepEqual([first.code, first.status.problems], [0, []], first.all);
+  const second = await rehearse("orders");
+  assert.equal(second.code, 1, second.all);
+  assert.match(second.status.problems[0]?.cause ?? "", /notes has vanished$/);
+  const { stdout } = await minio.mc("ls", "--recursive", "m/backups/records");
+  assert.match(stdout, /\.inventory$/m);
+  assert.match(stdout, /\.json$/m);
+});

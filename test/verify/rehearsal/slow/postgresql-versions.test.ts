@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { orThrow } from "../../../../src/core/outcome.ts";
+import { condaForgeProblem } from "../../../../src/platform/provisioning/conda-forge.ts";
 import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import {
   engineWithFetched,
@@ -49,6 +50,21 @@ test("production's version is found behind another one on PATH", { skip }, async
     assert.match(status.sources[0]?.version ?? "", /^18\./);
     assert.deepEqual(status.problems, []);
   }
+});
+
+const needsCondaForge = { skip: (await condaForgeProblem()) ?? false };
+
+test("PostgreSQL 16 loads the dump that it wrote", needsCondaForge, async () => {
+  await using rig = await createRehearsalRig();
+  const bin = join(await fetchSeries("16"), "bin");
+  const installation = orThrow(await engineWithFetched().provision("16", AbortSignal.timeout(300_000)));
+  await using live = await startPostgresqlServer(`127.${NET}.0.1`, 5432, [], {}, installation);
+  await runCommandOk([join(bin, "pg_dump"), "--format=custom", "--file", join(rig.root, "dump"), "shop"], {
+    env: { PGHOST: live.host, PGUSER: "admin", PGPASSWORD: POSTGRESQL_PASSWORD },
+  });
+  const { code, all, status } = await rig.run(["dump"]);
+  assert.deepEqual([code, status.problems], [0, []], all);
+  assert.match(status.sources[0]?.version ?? "", /^16\./);
 });
 
 test("a physical backup's locale is generated", async () => {

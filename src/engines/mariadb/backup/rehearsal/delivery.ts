@@ -5,7 +5,6 @@ import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { DeliveryLocation, DumpDelivery } from "../../../backup/rehearsal-contract.ts";
 import { mariadbStartCommand } from "../restore/deliver.ts";
 
-
 export async function planMariadbDelivery(
   { dataDirectory, programs }: DeliveryLocation,
   signal: AbortSignal,
@@ -17,8 +16,7 @@ export async function planMariadbDelivery(
   return {
     user: code === 0 ? stdout.trim() : "root",
     async finish() {
-      if (owner !== null)
-        await chownTree(dataDirectory, owner, signal);
+      if (owner !== null) await chownTree(dataDirectory, owner, signal);
       return await mariadbStartCommand(programs, dataDirectory, false);
     },
   };

@@ -30,10 +30,12 @@ export function trackDefiners(existing: readonly string[]): InterimDefiners {
         known.add(definer);
         pending.push(definer);
       }
-      if (pending.length === 0 || !CREATES_VIEW.test(line)) return removal;
+      if (!CREATES_VIEW.test(line)) return removal;
+      // Without --routines, functions arrive as rows of mysql.proc, so no line has named their definers.
+      if (hasAccounts) return `${removal}FLUSH PRIVILEGES; `;
+      if (pending.length === 0) return "";
       const accounts = pending;
       pending = [];
-      if (hasAccounts) return "FLUSH PRIVILEGES; ";
       created.push(...accounts);
       return `CREATE USER IF NOT EXISTS ${accounts.join()} ACCOUNT LOCK; GRANT ALL ON *.* TO ${accounts.join()}; `;
     },

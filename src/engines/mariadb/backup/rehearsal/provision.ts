@@ -60,15 +60,19 @@ const fromDebianRelease: SeriesSource = async (
   return { version: cached.version, programs, source: cached.source };
 };
 
-export const provisionMariadbCopy: RehearsalDriver["provision"] = provisionCopyFrom(packagedServers({ ...MARIADB, series: SERIES, unusableReason: () => null }, fromDebianRelease));
+export const provisionMariadbCopy: RehearsalDriver["provision"] = provisionCopyFrom(
+  packagedServers({ ...MARIADB, series: SERIES, unusableReason: () => null }, fromDebianRelease),
+);
 
-export const provisionMysqlCopy: RehearsalDriver["provision"] = provisionCopyFrom(hostOrCondaServers({
-  title: "MySQL",
-  programs: ["mysqld", "mysql"],
-  versionOutputPattern: /Ver (\d+\.\d+\.\d+)\b(?!.*MariaDB)/,
-  condaPackages: (series) =>
-    series === "5.7"
-      ? ["mysql=5.7"] // the package was split in 8.0
-      : ["mysql-server", "mysql-client"].map((name) => (series === null ? name : `${name}=${series}`)),
-  hostPackages: "MySQL's server and client",
-}));
+export const provisionMysqlCopy: RehearsalDriver["provision"] = provisionCopyFrom(
+  hostOrCondaServers({
+    title: "MySQL",
+    programs: ["mysqld", "mysql"],
+    versionOutputPattern: /Ver (\d+\.\d+\.\d+)\b(?!.*MariaDB)/,
+    condaPackages: (series) =>
+      series === "5.7"
+        ? ["mysql=5.7"] // the package was split in 8.0
+        : ["mysql-server", "mysql-client"].map((name) => (series === null ? name : `${name}=${series}`)),
+    hostPackages: "MySQL's server and client",
+  }),
+);
