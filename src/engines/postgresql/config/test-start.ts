@@ -15,7 +15,7 @@ import {
   foreignOwner,
   type FileOwner,
 } from "../../../platform/runtime/files/file-owner.ts";
-import { usableMemoryBytes } from "../../../platform/runtime/memory.ts";
+import { usableMemoryBytes } from "../../../platform/linux/memory.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";

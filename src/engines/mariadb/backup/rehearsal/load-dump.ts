@@ -8,7 +8,7 @@ import {
   readText,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
-import { usableMemoryBytes } from "../../../../platform/runtime/memory.ts";
+import { usableMemoryBytes } from "../../../../platform/linux/memory.ts";
 import { startProcess } from "../../../../platform/runtime/process.ts";
 import { pipedInto, unreadableDumpError } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, DumpPart, LoadedDump } from "../../../backup/rehearsal-contract.ts";

@@ -5,7 +5,7 @@ import pg from "pg";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
 import { clearDirectory, readText, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
 import { syncWhileWriting } from "../../../../platform/runtime/files/syncfs.ts";
-import { usableMemoryBytes } from "../../../../platform/runtime/memory.ts";
+import { usableMemoryBytes } from "../../../../platform/linux/memory.ts";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import { SCAN_WITHIN_MS } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, LoadedDump } from "../../../backup/rehearsal-contract.ts";
