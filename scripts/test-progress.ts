@@ -11,7 +11,7 @@ export interface FileResult {
   readonly seconds: number;
 }
 
-export interface RecordedResult extends FileResult {
+interface RecordedResult extends FileResult {
   readonly commit: string;
 }
 
@@ -23,7 +23,7 @@ export interface TestProgress {
   readonly record: (result: FileResult) => void;
 }
 
-export function currentCommit(): string {
+function currentCommit(): string {
   if (!existsSync(".git")) return "unknown";
   return execFileSync("git", ["describe", "--always", "--abbrev=8", "--dirty"], { encoding: "utf8" }).trim();
 }

@@ -3,7 +3,6 @@
 //   --only PATTERNS  only files whose path contains one of these comma-separated patterns
 //   --strict         a skipped test is a failure
 //   --resume         leave out the files that passed when they last ran, in any tier, and count their results
-//   --record FILE    append each file's outcome to FILE, and leave out the files that it has, also those that failed
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -11,7 +10,6 @@ import { parseArgs } from "node:util";
 import { userNamespaceProblem } from "../src/platform/linux/user-namespaces.ts";
 import { testFiles } from "./test-files.ts";
 import { testProgress } from "./test-progress.ts";
-import { testRecord } from "./test-record.ts";
 import { filesOf, grouped, isTier, TIERS } from "./test-tiers.ts";
 
 const { values } = parseArgs({
@@ -20,7 +18,6 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     strict: { type: "boolean", default: false },
     resume: { type: "boolean", default: false },
-    record: { type: "string" },
   },
 });
 
@@ -63,10 +60,7 @@ process.env["AWS_EC2_METADATA_DISABLED"] = "true";
 // Node also caches type stripping there, which is most of the start-up time of a test file.
 process.env["NODE_COMPILE_CACHE"] ??= resolve("node_modules/.cache/compiled");
 
-const progress =
-  values.record === undefined
-    ? testProgress(wanted, values.resume)
-    : testRecord(wanted, values.record, refuse);
+const progress = testProgress(wanted, values.resume);
 const { each, end, together } = testFiles({
   timeoutMs: tier === "gate" || tier === "all" ? 1_200_000 : 300_000,
   isStrict: values.strict,

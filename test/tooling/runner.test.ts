@@ -106,22 +106,6 @@ test("--resume runs only the files that have not passed, and counts all of them"
   assert.equal(runs(), 2);
 });
 
-test("a recorded run goes on in parts, and keeps its failures and skips", async (context) => {
-  const { runTests, runs, write } = project(context, {
-    "test/a.test.ts": PASSES,
-    "test/b.test.ts": 'test("fails", () => { throw new Error("no"); }); test.skip("skipped");',
-  });
-  assert.equal((await runTests("--record=run.tsv", "--only=b.test")).last, "0 passed, 1 failed, 1 skipped");
-  write("test/b.test.ts", PASSES);
-  const { code, last } = await runTests("--record=run.tsv");
-  assert.deepEqual([code, last, runs()], [1, "1 passed, 1 failed, 1 skipped", 1]);
-
-  write("run.tsv", "file\tcommit\tpassed\tfailed\tskipped\tseconds\ntest/b.test.ts\t0123abcd\t1\t0\t0\t1\n");
-  const other = await runTests("--record=run.tsv");
-  assert.equal(other.code, 2);
-  assert.match(other.stderr, /is of commit 0123abcd/);
-});
-
 test("a pattern that matches no file is refused", async (context) => {
   const { code, stderr } = await project(context, { "test/a.test.ts": PASSES }).runTests(
     "--only",
