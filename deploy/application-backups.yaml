@@ -1254,12 +1254,12 @@ spec:
           tolerationSeconds: 10
       containers:
         - name: controller
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           command:
             - outlast
             - application-backups
             - controller
-            - --image=outlast:0.1.0
+            - --image=outlast:0.2.0
             - --listen=0.0.0.0:7441
           ports:
             - name: metrics

@@ -396,7 +396,7 @@ spec:
           tolerationSeconds: 10
       initContainers:
         - name: prepare
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           args:
             - prepare-pod
             - --forwarding
@@ -415,7 +415,7 @@ spec:
               mountPath: /run/outlast/tun
       containers:
         - name: gateway
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           args:
             - clusterset
             - gateway
@@ -520,7 +520,7 @@ spec:
         - operator: Exists
       containers:
         - name: node
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           args:
             - clusterset
             - node
@@ -590,7 +590,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: dns
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           args:
             - clusterset
             - dns
@@ -679,7 +679,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: probe
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           args:
             - clusterset
             - probe

@@ -488,11 +488,11 @@ spec:
           tolerationSeconds: 10
       containers:
         - name: operator
-          image: outlast:0.1.0
+          image: outlast:0.2.0
           command:
             - outlast
             - operator
-            - --image=outlast:0.1.0
+            - --image=outlast:0.2.0
           resources:
             requests:
               cpu: 20m

@@ -3,5 +3,5 @@ apiVersion: v2
 name: outlast-operator
 description: The Outlast operator, which runs one site of each recovery plan in this cluster
 type: application
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.2.0
+appVersion: 0.2.0

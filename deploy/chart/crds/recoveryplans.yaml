@@ -713,7 +713,7 @@ spec:
                       properties:
                         file:
                           type: string
-                          description: The absolute path of a file in MaxMind DB format, such as GeoLite2 or DB-IP, which you install and update on every DNS server. The Kubernetes operator does not mount it. It is checked for changes every 10 s. If it is missing or corrupt, the server logs a warning, sets `outlast_balancer_geography_ok` to 0, and keeps the last good version, of which it has a copy in its state directory. If there is none, `otherwise` applies.
+                          description: The absolute path of a file in MaxMind DB format, such as GeoLite2 or DB-IP, which you install and update on every DNS server. On Kubernetes, `spec.kubernetes.geographyClaim` provides it. It is checked for changes every 10 s. If it is missing or corrupt, the server logs a warning, sets `outlast_balancer_geography_ok` to 0, and keeps the last good version, of which it has a copy in its state directory. If there is none, `otherwise` applies.
                           pattern: ^\/.+$
                         maximumAge:
                           type: string
