@@ -1,11 +1,11 @@
-// Enforces the layers and design rules of docs/architecture.md.
+// Enforces the layers and design rules of docs/contributing/architecture.md.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { findCycles, importsIn, readSourceGraph } from "./support/source-graph.ts";
 
-const PAGE = readFileSync("docs/architecture.md", "utf8");
+const PAGE = readFileSync("docs/contributing/architecture.md", "utf8");
 /** The rows of the page's directory table. A layer imports only from those before it. */
 const LAYERS = [...PAGE.matchAll(/^\| `([a-z]+)` \|/gm)].map(([, name = ""]) => name);
 
@@ -37,7 +37,7 @@ function memberOf(file: string): string | null {
 function violation(file: string, target: string): string | null {
   const [, from = ""] = file.split("/");
   const [root, to = ""] = target.split("/");
-  if (!LAYERS.includes(from)) return `src/${from} is not in docs/architecture.md`;
+  if (!LAYERS.includes(from)) return `src/${from} is not in docs/contributing/architecture.md`;
   if (root === "src" && LAYERS.indexOf(to) > LAYERS.indexOf(from)) return `${from} may not import ${to}`;
   if (isTest(file)) return null;
   if (["test", "bench", "scripts"].includes(root ?? ""))

@@ -113,7 +113,7 @@ const clusterSetRights = (): string[] => [
 export const kubernetesPrivilegesReference = (): string =>
   [
     "# Privileges on Kubernetes",
-    "This page lists what each of Outlast's pods may do, and why. [Limit the operator's rights](../how-to/kubernetes-rights.md) explains the settings.",
+    "This page lists what each of Outlast's pods may do, and why. [Limit the operator's rights](../how-to/kubernetes-production.md#name-the-plans-namespaces) explains the settings.",
     "## Pods",
     "Unless a table says otherwise, a container does not run as root, has no capabilities, cannot gain privileges, and has the seccomp profile `RuntimeDefault`; and its pod has no API token and shares nothing with the node. A privileged container has no seccomp profile.",
     "The profile forbids creating namespaces, so the temporary database server of a restore or a restore test gets a further seccomp filter instead, which denies it IP sockets.",

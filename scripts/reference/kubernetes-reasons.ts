@@ -114,13 +114,13 @@ const SAFE_DEFAULTS: ConditionReasons = {
 const HEALTHY: ConditionReasons = {
   title: "Healthy and Committing",
   introduction:
-    "In a [plan without a workload](../how-to/kubernetes-balancer.md), `Healthy` reports what `outlast status` finds when the operator queries every site's DNS server at its address. `Committing` reports only the commit check, if the plan has one. A problem's reason is its [error code](errors.md) in camel case, such as `TargetDown`. `Ready` then requires these two and `Applied`, and that `DnsExposed` is not false.",
+    "In a [plan without a workload](../how-to/balancer.md#on-kubernetes), `Healthy` reports what `outlast status` finds when the operator queries every site's DNS server at its address. `Committing` reports only the commit check, if the plan has one. A problem's reason is its [error code](errors.md) in camel case, such as `TargetDown`. `Ready` then requires these two and `Applied`, and that `DnsExposed` is not false.",
   rows: [
     ["Healthy", "Every site passes its checks, and every DNS server answers with the same route"],
     ["Commits", "Every DNS server that reports commits through every site, except read-only standbys"],
     [
       "CommitCheckPasswordFile CommitCheckSettings CommitCheckLoginRefused CommitCheckWriteDenied CommitCheckTableUnusable",
-      "A [configuration error](../how-to/commit-check.md#if-the-check-fails). If it affects all sites alike, the last route is kept",
+      "A [configuration error](../how-to/balancer.md#if-the-check-fails). If it affects all sites alike, the last route is kept",
     ],
     [
       "CommitCheckUnreachable CommitCheckReadOnly CommitCheckNotAcknowledged",
@@ -332,7 +332,7 @@ const ISOLATED: ConditionReasons = {
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
-    "Whether a [node drain](../how-to/kubernetes.md#drain-a-node) may evict the site's pod. The budget is open only while this is true and the pod's node is cordoned. A primary switches over before it stops. A pod that is not ready and whose agent does not respond can always be evicted, and deleting a pod ignores the budget.",
+    "Whether a [node drain](../how-to/kubernetes-production.md#drain-a-node) may evict the site's pod. The budget is open only while this is true and the pod's node is cordoned. A primary switches over before it stops. A pod that is not ready and whose agent does not respond can always be evicted, and deleting a pod ignores the budget.",
   rows: [
     ["Spare", "The workload can spare the site and, if its node is cordoned, it is the site's turn"],
     ["NoBudget", "`spec.kubernetes.disruptionBudget` is false"],

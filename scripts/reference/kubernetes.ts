@@ -51,7 +51,7 @@ const objects = (): string[] => [
     ],
   ),
   "The operator must reach TCP ports 7421 and 7501 of these pods. The DNS servers answer with overlay addresses unless the plan has `balancer.targets`.",
-  "A [plan without a workload](../how-to/kubernetes-balancer.md) has only these, in its own namespace:",
+  "A [plan without a workload](../how-to/balancer.md#on-kubernetes) has only these, in its own namespace:",
   table(
     ["Object", "Purpose"],
     [
@@ -126,7 +126,7 @@ const annotations = (): string[] => [
       ],
       [
         code(OPERATOR_ANNOTATIONS.defaults),
-        "`0.1.0`, so that a cluster without a site [joins a workload of that release](../how-to/kubernetes.md#plans-from-release-010)",
+        "`0.1.0`, so that a cluster without a site [joins a workload of that release](../how-to/upgrade.md#upgrade-from-010)",
         "The defaults of a new plan",
       ],
       [code(OPERATOR_ANNOTATIONS.externalDns), "`delegation` or `answers`", "No `DNSEndpoint`"],
@@ -170,7 +170,7 @@ const annotations = (): string[] => [
 
 const routing = (): string[] => [
   "## Application routing",
-  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application is ready, then those where some of its Services are. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0. In a plan without a workload, they come from the DNS servers' own checks, and a cluster that fails a [commit check](../how-to/kubernetes-balancer.md#add-the-commit-check) is left out.",
+  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application is ready, then those where some of its Services are. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0. In a plan without a workload, they come from the DNS servers' own checks, and a cluster that fails a [commit check](../how-to/balancer.md#add-the-commit-check) is left out.",
   "A name is ready if every Service that gets some of its requests has a ready endpoint. In an Ingress, those are the backends of the name's rules, or of all rules if none has the name, and the default backend unless one of these rules has the prefix `/`. In an HTTPRoute, they are all backends whose weight is not 0.",
   "The endpoint must serve the backend's port, or any port of an annotated Service. A pod does not count if it lacks a named `targetPort`, or is published only because of `publishNotReadyAddresses`. An `ExternalName` Service is always ready, and so is an annotated Service without EndpointSlices.",
   "With `outlast.dev/probe-port`, the operator has the other sites' DNS servers connect to the application's addresses, with 3 s between rounds. If none of them reaches any address in two rounds, the application is not ready until one does, or the operator restarts. If only some addresses stay unreached, the cluster ranks like one where only some Services are ready. The probe is a TCP handshake, and covers up to 256 addresses of a cluster. A DNS server that has no route to IPv6 or to IPv4 skips those addresses, so they go unchecked if none has one.",
@@ -256,7 +256,7 @@ const planPermissions = (): string[] => [
     ["Permission", "Required by"],
     Object.entries(PLAN_PERMISSIONS).map(([name, settings]) => [code(name), settings]),
   ),
-  `A plan with \`certificates\` also needs its name in the namespace's annotation ${code(CERTIFICATES_ANNOTATION)}, unless its site already runs with certificates. On the host network, that exception ends when the plan's \`spec\` changes, as does the one from \`node-identity\` for a plan without a workload. See [Use certificates](../how-to/kubernetes.md#use-certificates).`,
+  `A plan with \`certificates\` also needs its name in the namespace's annotation ${code(CERTIFICATES_ANNOTATION)}, unless its site already runs with certificates. On the host network, that exception ends when the plan's \`spec\` changes, as does the one from \`node-identity\` for a plan without a workload. See [Use certificates](../how-to/kubernetes-production.md#use-certificates).`,
 ];
 
 function fieldRows({ properties = {}, required = [] }: JsonSchema, prefix = ""): string[][] {
@@ -274,7 +274,7 @@ const requests = (): string[] => [
     "- Each cluster in which a request is created carries it out, at most once. Create it in one cluster, and keep it out of Git.",
     "- A request that is restored from a backup of the cluster looks new. The operator refuses those that Velero restores; exclude requests from the backups of other tools.",
     `- Requests of one kind for one plan run in order, except failovers. One that has not started after ${START_DEADLINE_MS / 60_000} minutes fails.`,
-    "- A failover starts only once it has been [confirmed with its own UID](../how-to/kubernetes-failover.md#without-the-plugin), so a copy of it has no effect.",
+    "- A failover starts only once it has been [confirmed with its own UID](../how-to/kubernetes-production.md#without-the-plugin), so a copy of it has no effect.",
     "- A finished request has the conditions `Finished` and `Succeeded`, for `kubectl wait`, and stays until it is deleted.",
     "- Deleting a request cancels a restore. Any other request that has started continues.",
     "- Only restores are available for a plan on the host network. Use `kubectl exec` in its pod for the others.",

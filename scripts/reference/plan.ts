@@ -43,15 +43,15 @@ plan.yaml:11:46 spec.links[1].roundTrip: expected a duration such as "10ms", got
 - Durations (\`250ms\`, \`5s\`, \`1m30s\`, \`2 min\`, \`1h\`, \`7d\`), percentages (\`0.1%\`), sizes (\`20GiB\`) and bandwidths (\`100Mbit/s\`) need a unit.
 - A file holds one plan. It may be JSON, use YAML merge keys (\`<<: *name\`), or be UTF-16 with a byte-order mark. The output of \`kubectl get\` is
   accepted too, including a list that contains exactly one plan.
-- Some keys have an older alias. Both spellings mean the same, and setting both is an error. Earlier releases read only the alias.
+- Some keys have an older alias. Both spellings mean the same, and setting both is an error.
 - For completion in an editor, put \`# yaml-language-server: $schema=PATH/plan.schema.json\` on the first line. The
   [JSON Schema](../plan.schema.json) is in \`docs/\`.
 - A plan with \`engine: recipe\` runs only in a lab. It has \`sites\`, \`regions\`, \`links\`, \`clientRoundTrip\` and
   \`objectives\` as below, no strategy or balancer, and [its own workload keys](../how-to/recipes.md#use-a-recipe).
-- A plan without \`workload\` and \`strategy\` is [a balancer alone](../how-to/route-clients.md#balance-any-application), for an application that Outlast does not
+- A plan without \`workload\` and \`strategy\` is [a balancer alone](../how-to/balancer.md), for an application that Outlast does not
   run. It has \`sites\`, \`regions\`, \`links\`, \`clientRoundTrip\`, \`certificates\` and \`balancer\`, without \`virtualAddress\` or readers. Only the policy \`latency\`
   requires \`links\`. A site with an \`address\` runs a DNS server, which also checks the sites' health; a site without one needs \`balancer.targets\`. A witness
-  runs only a DNS server. Gateways are optional, and only check health. The Kubernetes operator does not accept such a plan.
+  runs only a DNS server. Gateways are optional, and only check health.
 - A key marked as required in an optional section is required only if that section is present.`;
 
 /** A key is listed under the first section that has a prefix of its path; "" matches every path. */

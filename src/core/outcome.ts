@@ -1,5 +1,5 @@
 // Defines the results of observations and actions. Unknown is a distinct result and never counts as success
-// (docs/explanation/failover.md#invariants, 6).
+// (docs/contributing/failover-protocol.md#invariants, 6).
 import type { ErrorCode } from "./errors/catalogue.ts";
 
 /** A failure, with a message for users and a code for programs. If `definite`, the action certainly had no effect. */

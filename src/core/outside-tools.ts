@@ -1,5 +1,5 @@
 // The outside tools that Outlast depends on, with the oldest version that it accepts and the range that was tested. Pure.
-// docs/how-to/operate.md has the same table.
+// docs/how-to/install.md has the same table.
 import { compareVersions } from "./text/version-number.ts";
 
 export interface OutsideTool {

@@ -319,7 +319,7 @@ const PRODUCTS = {
       replicationPort: 3307,
       userDatabasePort: 3306,
       readOnlyPort: 3308,
-      medianPromotionMs: 1_300, // sealing takes a second of this (docs/explanation/failover.md)
+      medianPromotionMs: 1_300, // sealing takes a second of this
       engine: async () => (await import("./mariadb/engine.ts")).mariadbEngine,
       client: async () => (await import("./mariadb/client.ts")).mariadbEngineClient,
       clientProbe: async () => (await import("./mariadb/connection/client-probe.ts")).mariadbClientProbe,

@@ -35,9 +35,12 @@ test("every link leads to a file and a heading that exist", () => {
 });
 
 test("every page that a message, a comment or an example names exists", () => {
-  const sources = globSync(["{src,test,bench,scripts}/**/*.ts", "{examples,alerts,deploy}/**/*.*", "bin/*"], {
-    exclude: ["test/released/*/**"],
-  });
+  const sources = globSync(
+    ["{src,test,bench}/**/*.ts", "{scripts,examples,alerts,deploy}/**/*.*", "bin/*", "package.json"],
+    {
+      exclude: ["test/released/*/**"],
+    },
+  );
   const broken = sources.flatMap((file) =>
     [...readFileSync(file, "utf8").matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
       .filter(([, path = "", anchor]) => isBroken(path, anchor))
@@ -46,9 +49,13 @@ test("every page that a message, a comment or an example names exists", () => {
   assert.deepEqual(broken, []);
 });
 
-test("the README links to every page", () => {
-  const linked = linksOf(readFileSync("README.md", "utf8")).map((link) => link.split("#")[0]);
-  const pages = files.map(({ path }) => path).filter((path) => /^docs\/(?!adr\/)/.test(path));
+test("the index links to every page of the manual, and CONTRIBUTING.md to every page for contributors", () => {
+  const linked = ["docs/README.md", "CONTRIBUTING.md"].flatMap((index) =>
+    linksOf(readFileSync(index, "utf8"))
+      .map((link) => join(dirname(index), link.split("#")[0] ?? ""))
+      .filter((path) => path.startsWith("docs/contributing/") === (index === "CONTRIBUTING.md")),
+  );
+  const pages = files.map(({ path }) => path).filter((path) => /^docs\/(?!adr\/|README)/.test(path));
   assert.deepEqual(
     pages.filter((path) => !linked.includes(path)),
     [],

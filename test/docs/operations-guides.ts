@@ -3,13 +3,14 @@ import { readFileSync } from "node:fs";
 import { shellLinesOf } from "./markdown.ts";
 
 export const GUIDES = [
+  "outage",
   "failover",
   "operate",
   "monitoring",
   "troubleshooting",
   "route-clients",
   "security",
-  "secure-a-running-workload",
+  "upgrade",
   "active-active",
 ] as const;
 export type Guide = (typeof GUIDES)[number];
@@ -34,15 +35,13 @@ export const commandsOf = (guide: Guide): GuideCommand[] =>
 /** The sections whose commands a test reads from the page and runs, except those in NOT_RUN. */
 export const RUN_BY = {
   "test/docs/slow/operations-guides.test.ts": {
+    outage: ["Check the status first", "Fail over manually", "Accept data loss", "Review a data loss"],
     failover: [
-      "Check the status first",
+      "Control failover and repair standbys",
       "Stop short network blips from causing a failover",
       "Pause automatic failover",
       "Switchover and failback",
       "Schedule a switchover",
-      "Fail over manually",
-      "Accept data loss",
-      "Review a data loss",
       "Fence a site",
       "Reinitialise a standby",
       "After restoring the consensus store",
@@ -59,14 +58,16 @@ export const RUN_BY = {
     "route-clients": ["Run the global load balancer"],
   },
   "test/engines/postgresql/slow/upgrade.test.ts": {
-    operate: ["Minor upgrade", "Stop the cluster", "Run pg_upgrade", "Start the new version", "Roll back"],
+    upgrade: ["Minor upgrade", "Stop the cluster", "Run pg_upgrade", "Start the new version", "Roll back"],
   },
   "test/deploy/systemd/slow/upgrade-debian.test.ts": {
-    operate: ["Upgrade a standby", "Switch over and rebuild indexes"],
+    upgrade: ["Upgrade a standby", "Switch over and rebuild indexes"],
   },
+  "test/deploy/systemd/slow/servers.test.ts": { upgrade: ["Upgrade Outlast"] },
+  "test/failover/slow/forced-recovery.test.ts": { outage: ["The majority is lost"] },
   "test/engines/mariadb/divergent-replay.test.ts": { failover: ["Recover divergent writes"] },
   "test/engines/mariadb/slow/unique-values.test.ts": {
-    failover: ["Original values after a MariaDB failover"],
+    failover: ["Read a data directory that was set aside"],
   },
   "test/docs/security-guide.test.ts": {
     security: ["The join token", "Users and roles", "Renew certificates", "Revoke a certificate"],
@@ -131,6 +132,14 @@ export const NOT_RUN: readonly NotRun[] = [
     needs: "a PostgreSQL pair",
     coveredBy: "test/strategies/distributed/slow/postgresql-bidirectional.test.ts",
     lines: ["outlast check --pair postgres://a.example.com/shop postgres://b.example.com/shop"],
+  },
+  {
+    needs: "two PostgreSQL servers that replicate to each other",
+    coveredBy: "test/verify/measure/slow/active-active.test.ts",
+    lines: [
+      "outlast measure --site paris=postgres://app@pg-paris/shop --site rome=postgres://app@pg-rome/shop --fault ./partition.sh --heal ./reconnect.sh --hold 30s",
+      "outlast measure clean --site paris=postgres://app@pg-paris/shop --site rome=postgres://app@pg-rome/shop",
+    ],
   },
   {
     needs: "Cassandra",

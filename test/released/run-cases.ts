@@ -11,7 +11,7 @@ import { FIRST_RELEASE, type Release } from "./earlier-release.ts";
 export interface Case {
   /** The arguments, as the release spelled them. Single quotes group words, and `$NAME` is a variable. */
   readonly line: string;
-  /** Arguments that only this version gets, because an upgrade step in the changelog adds them. */
+  /** Arguments that only this version gets, because an upgrade step adds them. */
   readonly upgradeStep?: string;
   /** The exit code that every release must return. The default is 0. */
   readonly exit?: number;

@@ -222,7 +222,7 @@ export const VERIFY_MEASURE_ERRORS = {
     meaning:
       "A database given with --site lacks the test tables. Outlast does not create them, because it does not change your replication.",
     remedy:
-      "Create the tables at every site, and replicate them like your own (docs/how-to/measure-divergence.md#create-the-tables).",
+      "Create the tables at every site, and replicate them like your own (docs/how-to/active-active.md#create-the-tables).",
   },
   TARGET_READ_ONLY: {
     exitCodes: [3],

@@ -1,4 +1,4 @@
-// What a drill that started from a backup records about the user's data and application (docs/how-to/drill-your-data.md).
+// What a drill that started from a backup records about the user's data and application (docs/how-to/drills.md#drill-with-your-data-and-application).
 
 /** The backups from which the lab started. */
 export interface DrilledUserData {

@@ -1,4 +1,4 @@
-// Describes why a database that Outlast does not run has failed the commit check (docs/how-to/commit-check.md).
+// Describes why a database that Outlast does not run has failed the commit check (docs/how-to/balancer.md).
 
 /** `summary` may reach any DNS client in an extended DNS error, so it is fixed text that quotes nothing from the database. */
 export const COMMIT_FAILURES = {

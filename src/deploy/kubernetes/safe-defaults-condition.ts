@@ -12,7 +12,7 @@ import { missingGatewayCertificate } from "./teams/gateway-secret.ts";
 import type { PlanCredentials } from "./teams/join-secret.ts";
 import { teamSecretNames } from "./teams/placement.ts";
 
-export const ENABLE_TLS_GUIDE = "docs/how-to/kubernetes.md#enable-tls-for-an-earlier-plan";
+export const ENABLE_TLS_GUIDE = "docs/how-to/upgrade.md#on-kubernetes";
 
 interface SiteSecurity {
   readonly site: string;

@@ -1,6 +1,6 @@
 // Generates the systemd units. Pure. test/deploy/systemd/units.test.ts checks them with `systemd-analyze verify`.
 //
-// A killed agent leaves its database running, and the next agent process takes it over (docs/architecture.md). systemd
+// A killed agent leaves its database running, and the next agent process takes it over (docs/contributing/architecture.md). systemd
 // therefore signals only the agent, and never kills the unit's remaining processes.
 import { certificatePathsIn } from "../../platform/certificates/certificate-directory.ts";
 import { dirname } from "node:path";

@@ -1,5 +1,5 @@
 // Defines what a product needs for the balancer's commit check, which asks whether one instance of a database that
-// Outlast does not run can commit (docs/how-to/commit-check.md).
+// Outlast does not run can commit (docs/how-to/balancer.md).
 //
 // A driver talks only to the URL's host, waits for the product's quorum acknowledgement, and leaves nothing that grows:
 // neither data, nor sessions that wait at the server after their client has given up.

@@ -1,4 +1,4 @@
-// Defines the test client for one site of a user-managed active/active database (docs/how-to/measure-divergence.md).
+// Defines the test client for one site of a user-managed active/active database (docs/how-to/active-active.md#measure-your-own-database).
 //
 // The user creates the tables and replicates them like any others, because their conflict resolution is what is measured.
 // All runs share the tables: every key and id of a run begins with "RUN-", and `remove` deletes only those rows.

@@ -18,6 +18,6 @@ export async function versionForData(
     "DATA_OF_OTHER_VERSION",
     `the plan specifies version ${planVersion}, but the data was written by version ${dataSeries}`,
     memberDirectory,
-    `set "version: ${dataSeries}" in the plan, or upgrade the data to ${planVersion} first (PostgreSQL: docs/how-to/operate.md)`,
+    `set "version: ${dataSeries}" in the plan, or upgrade the data to ${planVersion} first (PostgreSQL: docs/how-to/upgrade.md#major-upgrade)`,
   );
 }

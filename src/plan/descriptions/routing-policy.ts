@@ -20,7 +20,7 @@ export const ROUTING_POLICY_KEYS: KeyDescriptions = {
     "prefixes only",
   ),
   "spec.balancer.geography.file": keyDescription(
-    "The absolute path of a file in MaxMind DB format, such as GeoLite2 or DB-IP, which you install and update on every DNS server. The Kubernetes operator does not mount it. It is checked for changes every 10 s. If it is missing or corrupt, the server logs a warning, sets `outlast_balancer_geography_ok` to 0, and keeps the last good version, of which it has a copy in its state directory. If there is none, `otherwise` applies.",
+    "The absolute path of a file in MaxMind DB format, such as GeoLite2 or DB-IP, which you install and update on every DNS server. On Kubernetes, `spec.kubernetes.geographyClaim` provides it. It is checked for changes every 10 s. If it is missing or corrupt, the server logs a warning, sets `outlast_balancer_geography_ok` to 0, and keeps the last good version, of which it has a copy in its state directory. If there is none, `otherwise` applies.",
   ),
   "spec.balancer.geography.maximumAge": keyDescription(
     "The age, from the build date in the file, at which the server logs a warning and sets `outlast_balancer_geography_outdated` to 1. An outdated file is used only if the server has no newer one.",

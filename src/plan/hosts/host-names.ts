@@ -1,4 +1,4 @@
-// Decides which IP address stands for each site that the plan names by a host name (docs/how-to/operate.md). Pure.
+// Decides which IP address stands for each site that the plan names by a host name (docs/how-to/install.md). Pure.
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { familyOf, type IpFamily, planFamily, isHostName } from "../../core/plan/site-address.ts";
 import type { RoutingPlan } from "../../core/plan/plan.ts";

@@ -100,7 +100,7 @@ export async function toolFailure(name: HostToolName, reading: ToolReading): Pro
   const { title } = OUTSIDE_TOOLS[name];
   if (reading.kind === "found") {
     const what = tooOldMessage(name, reading.version);
-    const next = `upgrade ${title}, or use a newer release of the distribution (docs/how-to/operate.md)`;
+    const next = `upgrade ${title}, or use a newer release of the distribution (docs/how-to/install.md#host-requirements)`;
     return what === null ? null : { code: "TOOL_TOO_OLD", definite: true, what, where: reading.where, next };
   }
   const install =

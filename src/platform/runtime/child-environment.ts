@@ -1,4 +1,4 @@
-// Decides which environment variables a child process inherits (docs/how-to/operate.md#the-agents-environment).
+// Decides which environment variables a child process inherits (docs/how-to/install.md#the-agents-environment).
 //
 // Database tools and servers read variables that override the files and options which Outlast gives them, and the
 // output that Outlast parses depends on the locale. Such variables are withheld. Without any locale

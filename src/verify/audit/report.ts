@@ -1,4 +1,4 @@
-// Builds the audit report of a period from proof records and schedules, as it is stored in JSON (docs/how-to/audit-report.md). It states
+// Builds the audit report of a period from proof records and schedules, as it is stored in JSON (docs/how-to/schedule.md#report-for-an-audit). It states
 // what happened and passes no verdict. Pure.
 import {
   type DamagedRecord,

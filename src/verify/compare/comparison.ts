@@ -1,4 +1,4 @@
-// The result of `outlast compare`, as written to result.json and printed by `-o json` (docs/how-to/compare.md).
+// The result of `outlast compare`, as written to result.json and printed by `-o json` (docs/how-to/check.md#compare-strategies).
 import type { EngineKind } from "../../core/plan/plan.ts";
 import type { API_VERSION, DrillEnvironment } from "../../core/results/drill-result.ts";
 import type { VariantId } from "../../plan/design/variants.ts";

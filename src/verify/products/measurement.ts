@@ -97,5 +97,5 @@ export const figureRows = (runs: readonly ProductRun[]): string[][] =>
     }),
   );
 
-export const describeMeasurement = ({ runs, date, commit, machine }: RecipeMeasurement): string =>
-  `${formatPlural(runs.length, "run")} on ${date} (commit ${commit}; ${machine})`;
+export const describeMeasurement = ({ runs, date, machine }: RecipeMeasurement): string =>
+  `${formatPlural(runs.length, "run")} on ${date} (${machine})`;

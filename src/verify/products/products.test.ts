@@ -77,6 +77,6 @@ test("recorded figures are printed with their origin", () => {
     runs: [run(1_500, 0)],
   };
   const [text = ""] = assembleProducts([], ["nats"], [measurement]).map(productText);
-  assert.match(text, /1 run on 2026-01-02 \(commit abc1234; 2 cores\)/);
+  assert.match(text, /1 run on 2026-01-02 \(2 cores\)/);
   assert.match(text, /^tuned +site is partitioned +1\.50 s \/ 1\.50 s +800 ms \/ 800 ms +0 \/ 0 +21 ms +1$/m);
 });

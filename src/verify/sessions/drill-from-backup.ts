@@ -1,5 +1,5 @@
 // Runs a drill whose sites start from the user's backup, with their application beside the measuring clients
-// (docs/how-to/drill-your-data.md). The lab and the application each run in a sandbox, which exists before any data is fetched.
+// (docs/how-to/drills.md#drill-with-your-data-and-application). The lab and the application each run in a sandbox, which exists before any data is fetched.
 import { dataSites, type Plan } from "../../core/plan/plan.ts";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { checkPlan } from "../../plan/load.ts";

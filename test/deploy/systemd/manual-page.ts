@@ -65,10 +65,16 @@ export function readServersPages(postgresqlVersion = "17"): ServersPages {
   const tutorial = readPageFor("docs/tutorials/postgresql-on-three-servers.md", postgresqlVersion);
   const guide = readFileSync("docs/how-to/install.md", "utf8");
   const [[first = ""], [gateway = "", site = ""]] = [manualPlans(tutorial), manualPlans(guide)];
+  // The cluster is upgraded between the switchover for maintenance and the addition of a site.
+  const installGuide = manualCommands(guide);
+  const upgrade = manualCommands(readFileSync("docs/how-to/upgrade.md", "utf8")).filter(
+    ({ heading }) => heading === "Upgrade Outlast",
+  );
+  const upgradeAt = installGuide.findIndex(({ heading }) => heading === "Add a site");
   const withGateway = extendPlan(first, gateway);
   return {
     tutorial: manualCommands(tutorial),
-    installGuide: manualCommands(guide),
+    installGuide: installGuide.toSpliced(upgradeAt, 0, ...upgrade),
     plans: [first, withGateway, extendPlan(withGateway, site)],
     sql: blocksOf(tutorial, "sql").join(""),
   };

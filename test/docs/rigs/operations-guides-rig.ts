@@ -87,7 +87,8 @@ function change(example: Plan): Plan {
 
 const firstSteps: Chapter = async (_agents, { follow }) => {
   await healthy();
-  await follow("failover", "Check the status first", atParis);
+  await follow("outage", "Check the status first", atParis);
+  await follow("failover", "Control failover and repair standbys", atParis);
   await follow("troubleshooting", "Troubleshooting", atParis);
   await follow("operate", "Run your own databases", {
     ...atParis,
@@ -95,7 +96,7 @@ const firstSteps: Chapter = async (_agents, { follow }) => {
     observe: () => valueAt("paris", "SELECT id FROM orders"),
   });
 
-  // The tutorial's plan, with the keys that the runbook changes.
+  // The tutorial's plan, with the keys that the guide changes.
   const ledger = parse(readServersPages().plans[0]) as { readonly spec: object };
   const edited = parse(blocksOf(textOf("failover"), "yaml")[0] ?? "") as { readonly spec: object };
   await writeFile(
@@ -201,7 +202,7 @@ async function withPrimaryDown(agents: RigAgents, { follow }: GuideShell, headin
     GUIDE_WAIT_MS,
     async () => /data loss in a failover now/.test(await statusText()) || null,
   );
-  await follow("failover", heading, {
+  await follow("outage", heading, {
     at,
     async observe() {
       await agents.comeBack(failed);
@@ -216,7 +217,7 @@ async function withPrimaryDown(agents: RigAgents, { follow }: GuideShell, headin
 const failures: Chapter = async (agents, shell) => {
   await withPrimaryDown(agents, shell, "Accept data loss");
   await healthy();
-  await shell.follow("failover", "Review a data loss", atParis);
+  await shell.follow("outage", "Review a data loss", atParis);
   await shell.follow("failover", "Schedule a switchover", {
     ...atParis,
     observe: statusShows(/scheduled: /, /--cancel/),

@@ -5,7 +5,6 @@ import { followPage } from "../page-session.ts";
 const SKIPPED_SECTIONS = [
   "On your own clusters", // The alternative to the section "In a lab".
   "With Helm", // test/deploy/kubernetes/slow/helm.test.ts installs the chart.
-  "Add extensions and locales", // test/deploy/image/slow/built-image.test.ts adds other extensions.
 ];
 
 for (const page of ["docs/how-to/kubernetes.md", "docs/how-to/cluster-set.md"])

@@ -1,6 +1,6 @@
 // Lists the planted bugs, each one wrong rule, and how to look for its violation: by exhaustive search within small
 // bounds, by short walks with few faults, or by long walks with many. A rule without an entry is covered by unit tests
-// (src/failover/state-machine/*.test.ts) or is redundant with another rule. See docs/explanation/failover.md#model-checking.
+// (src/failover/state-machine/*.test.ts) or is redundant with another rule. See docs/contributing/failover-protocol.md#model-checking.
 import {
   advanceWorkflow,
   currentWorkflowStep,

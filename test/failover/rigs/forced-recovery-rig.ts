@@ -1,5 +1,5 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: three sites lose their majority while a client writes to whichever
-// site acknowledges. The operator's commands are those of docs/how-to/forced-recovery.md.
+// site acknowledges. The operator's commands are those of docs/how-to/outage.md#the-majority-is-lost.
 // Arguments: the example plan, then scenarios from SCENARIOS. Prints one JSON line for each.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -40,9 +40,10 @@ function runbookCommands({ survivor, lost, workload }: Cast): string[][] {
     "paris,frankfurt": lost.join(),
     shop: workload,
   };
-  const lines = readFileSync("docs/how-to/forced-recovery.md", "utf8").match(/^outlast failover .*/gm) ?? [];
+  const lines =
+    readFileSync("docs/how-to/outage.md", "utf8").match(/^outlast failover --to london .*/gm) ?? [];
   return lines.map((line) =>
-    (line.match(/"[^"]*"|\S+/g) ?? []).slice(4).map((word) => names[word] ?? word.replaceAll('"', "")),
+    (line.match(/"[^"]*"|\S+/g) ?? []).slice(2).map((word) => names[word] ?? word.replaceAll('"', "")),
   );
 }
 

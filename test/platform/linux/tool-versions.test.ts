@@ -94,9 +94,9 @@ test("check --preflight compares each version with the tested range, and fails f
 });
 
 test("the manual lists every tool with its minimum and its tested range", async () => {
-  const page = await readFile("docs/how-to/operate.md", "utf8");
+  const page = await readFile("docs/how-to/install.md", "utf8");
   for (const [name, { title, minimumVersions }] of Object.entries(OUTSIDE_TOOLS)) {
     const row = `| ${title} | ${minimumVersions.join(", ")} | ${formatTestedRange(name as OutsideToolName)} |`;
-    assert.ok(page.includes(row), `docs/how-to/operate.md lacks the row ${row}`);
+    assert.ok(page.includes(row), `docs/how-to/install.md lacks the row ${row}`);
   }
 });

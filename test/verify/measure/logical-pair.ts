@@ -15,7 +15,7 @@ import { eventually } from "../../support/until.ts";
 import { type EmulatedMachines, startEmulatedMachines } from "./machines.ts";
 
 export const LOGICAL_PAIR_PASSWORD = "apple-pie-7";
-const DIVERGENCE_GUIDE = readFileSync("docs/how-to/measure-divergence.md", "utf8");
+const DIVERGENCE_GUIDE = readFileSync("docs/how-to/active-active.md", "utf8");
 export const MACHINES = [1, 2] as const;
 const PORT = 5432;
 type Row = Readonly<Record<string, unknown>>;

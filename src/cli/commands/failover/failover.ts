@@ -1,4 +1,4 @@
-// `outlast failover`: promotes a standby after the primary has failed; docs/how-to/failover.md.
+// `outlast failover`: promotes a standby after the primary has failed; docs/how-to/outage.md.
 import type { Command } from "commander";
 import type { StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
 import type { FailoverEstimate } from "../../../core/api/failover-estimate.ts";

@@ -1,4 +1,4 @@
-// `outlast store free-space`: frees space in an etcd cluster that is full or nearly full; docs/how-to/failover.md.
+// `outlast store free-space`: frees space in an etcd cluster that is full or nearly full; docs/how-to/troubleshooting.md.
 import { Command } from "commander";
 import { freeStoreSpace } from "../../../failover/client/free-store-space.ts";
 import { loadPlan } from "../../../plan/load.ts";

@@ -1,4 +1,4 @@
-// `outlast secure`: moves a running workload from clear text to TLS; docs/how-to/secure-a-running-workload.md.
+// `outlast secure`: moves a running workload from clear text to TLS; docs/how-to/upgrade.md#move-a-running-workload-to-tls.
 import { Command } from "commander";
 import { definiteError } from "../../../core/outcome.ts";
 import { canEncryptReplication } from "../../../engines/member-tls.ts";

@@ -183,7 +183,7 @@ export function build(): Command {
     )
     .addOption(
       siteOption(
-        "instead of a URL: one site of an active/active database; repeat it for each site to measure their divergence (docs/how-to/measure-divergence.md)",
+        "instead of a URL: one site of an active/active database; repeat it for each site to measure their divergence (docs/how-to/active-active.md#measure-your-own-database)",
       ),
     )
     .option(

@@ -1,4 +1,4 @@
-// `outlast report`: writes the page and the JSON that list the recovery tests and incidents of a period; docs/how-to/audit-report.md.
+// `outlast report`: writes the page and the JSON that list the recovery tests and incidents of a period; docs/how-to/schedule.md#report-for-an-audit.
 import { join } from "node:path";
 import { Command, Option } from "commander";
 import { formatRepositoryLocation, parseRepositoryLocation } from "../../../core/backup.ts";

@@ -32,7 +32,7 @@ const gatewayHolder = ({ plan, site }: DeployedSite) => ({
 });
 
 const remedy = (plan: string): string =>
-  `add a certificate for 127.0.0.1 and its key to Secret ${teamSecretNames(plan).certificates} as ${GATEWAY_KEYS.certificate} and ${GATEWAY_KEYS.key} (docs/how-to/kubernetes.md#use-certificates)`;
+  `add a certificate for 127.0.0.1 and its key to Secret ${teamSecretNames(plan).certificates} as ${GATEWAY_KEYS.certificate} and ${GATEWAY_KEYS.key} (docs/how-to/kubernetes-production.md#use-certificates)`;
 
 /** For the gateways of a plan with the user's own certificates. Returns null if they have one of their own. */
 export const missingGatewayCertificate = (plan: string, { data }: PlanCredentials): ConditionState | null =>

@@ -55,7 +55,7 @@ const formatVersions = (versions: readonly Pick<SiteVersion, "site" | "version">
     .map(({ site, version }) => `${site} runs ${version}`)
     .join(", ");
 
-const VERSION_HINT = "put that etcd binary on the site's PATH (docs/how-to/operate.md)";
+const VERSION_HINT = "put that etcd binary on the site's PATH (docs/how-to/upgrade.md#upgrade-etcd)";
 
 /**
  * Returns why this binary must not start at the site, or null if it may. An unparsable version never blocks a start.

@@ -75,7 +75,7 @@ export async function changedColumnProblems(
       warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${name} has other values than ${source} in stored generated columns, for example after a write under another div_precision_increment or time zone: ${listSomeNames(names)}`,
-        `if ${name} was the primary before, it may have the original values (docs/how-to/failover.md#original-values-after-a-mariadb-failover); while the primary has them, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
+        `if ${name} was the primary before, it may have the original values (docs/reference/engine-limits.md#original-values-after-a-mariadb-failover); while the primary has them, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
       ),
     );
   return problems.map((problem) => ({ ...problem, unverified: true }));

@@ -84,7 +84,7 @@ export function watchDefinitionFiles(
     impairmentProblem(
       "DATABASE_UNUSABLE",
       `a power loss has emptied files in the data directory that define a table's partitions or a database's collation: ${listSomeNames(damaged)}`,
-      `${isPrimary ? "run 'outlast switchover', and then reinitialise this site" : `run 'outlast reinitialise ${member.name} --reason TEXT'`}; if every site is affected, see docs/how-to/failover.md#empty-definition-files-in-mariadb`,
+      `${isPrimary ? "run 'outlast switchover', and then reinitialise this site" : `run 'outlast reinitialise ${member.name} --reason TEXT'`}; if every site is affected, see docs/reference/engine-limits.md#mariadb-replication`,
     );
   const scanProblem = (cause: string) =>
     warningProblem(

@@ -54,7 +54,7 @@ export async function unreviewedTableProblems(
       ? warningProblem(
           "DIVERGENT_WRITES_UNREVIEWED",
           `${name} has found that the primary may lack rows or generated values that a former primary had: ${listSomeNames(notice.value)}`,
-          `copy the values that you need from the former primary, from its member-before-* directory if it has been cloned, or from a backup if the table has been altered or dropped since (docs/how-to/failover.md#original-values-after-a-mariadb-failover); once the primary has those that you want, remove ${file}`,
+          `copy the values that you need from the former primary, from its member-before-* directory if it has been cloned, or from a backup if the table has been altered or dropped since (docs/reference/engine-limits.md#original-values-after-a-mariadb-failover); once the primary has those that you want, remove ${file}`,
         )
       : warningProblem("CHECK_FAILED", `cannot read ${file}: ${notice.failure.what}`, notice.failure.next);
   return [{ ...problem, unverified: true }];

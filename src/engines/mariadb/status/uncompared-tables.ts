@@ -82,7 +82,7 @@ export function uncomparedTables(): UncomparedTables {
       const problem = warningProblem(
         "GENERATED_VALUES_DIFFER",
         `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags, cannot query the primary or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
-        "remove that obstacle, or make those columns virtual on the primary; if you make them ordinary ones, reinitialise every replica before rows of a table without a primary key change again (docs/how-to/failover.md#generated-values-that-differ-on-a-mariadb-replica)",
+        "remove that obstacle, or make those columns virtual on the primary; if you make them ordinary ones, reinitialise every replica before rows of a table without a primary key change again (docs/reference/engine-limits.md#stored-generated-columns)",
       );
       return [{ ...problem, unverified: true }];
     },

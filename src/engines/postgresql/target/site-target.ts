@@ -67,7 +67,7 @@ async function inspectServer(
       "SITE_TABLES_MISSING",
       `database ${database} needs the tables ${JOURNAL} and ${REGISTERS}`,
       where,
-      "create them at every site, and replicate them like your own tables (docs/how-to/measure-divergence.md#create-the-tables)",
+      "create them at every site, and replicate them like your own tables (docs/how-to/active-active.md#create-the-tables)",
     );
   const grantee = quoted(role);
   if (hasPrivileges !== true)

@@ -1,4 +1,4 @@
-// Handles `outlast failover --lost` for plans with three or more sites (docs/how-to/forced-recovery.md). The only change that
+// Handles `outlast failover --lost` for plans with three or more sites (docs/how-to/outage.md#the-majority-is-lost). The only change that
 // it makes is one file, which tells the restarted agent to replace the store (../store/replacement.ts).
 import * as z from "zod";
 import type { AgentStatus } from "../../../core/api/agent.ts";

@@ -36,7 +36,7 @@ export type MemberStartDecision =
 
 /**
  * Decides whether and how to start the member. An empty site bootstraps a cluster only if every other site reports that
- * it has no data, so it never starts empty next to a live cluster (docs/explanation/failover.md#invariants, 9).
+ * it has no data, so it never starts empty next to a live cluster (docs/contributing/failover-protocol.md#invariants, 9).
  */
 export function decideMemberStart({
   dataState,

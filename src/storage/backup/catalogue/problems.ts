@@ -176,7 +176,7 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Catalo
     {
       code: "GENERATED_VALUES_DIFFER",
       what: `since base backup ${backup.id}, the binlog has writes whose replay may give stored generated columns other values, most recently to ${last.generatedTable}; a restore checks each column`,
-      next: "if such a column depends on a session setting, as one with a TIMESTAMP, a division, a regular expression or an invalid date does, make it a virtual or an ordinary one (docs/how-to/backup.md#stored-generated-columns-in-a-binlog-replay); then run 'outlast backup now'",
+      next: "if such a column depends on a session setting, as one with a TIMESTAMP, a division, a regular expression or an invalid date does, make it a virtual or an ordinary one (docs/reference/engine-limits.md#stored-generated-columns); then run 'outlast backup now'",
     },
   ];
 }

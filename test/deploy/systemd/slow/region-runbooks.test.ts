@@ -1,4 +1,4 @@
-// Runs the servers' commands of docs/how-to/regions.md and docs/how-to/forced-recovery.md, as they are written there.
+// Runs the servers' commands of docs/how-to/install.md#survive-the-loss-of-a-region and docs/how-to/outage.md#the-majority-is-lost, as they are written there.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { blocksOf } from "../../../docs/markdown.ts";
@@ -51,7 +51,7 @@ const untilPrinted = (page: ManualPageSession, site: string, command: string, ex
   );
 
 async function enforceRegions(page: ManualPageSession): Promise<void> {
-  const text = readGuide("regions");
+  const text = readGuide("install");
   const commands = text.match(/(?<=^ {3})(?:outlast (?!status)|systemctl ).*/gm) ?? assert.fail();
   const update = (site: string) => page.type(site, commands.join(" && ").replace("orly", site));
   await page.each(
@@ -65,7 +65,7 @@ async function enforceRegions(page: ManualPageSession): Promise<void> {
     await untilPrinted(page, site, STATUS, new RegExp(`^ *${site}: standby`, "m"));
   }
   assert.match(await page.try("paris", `${STATUS}; echo $?`), /acknowledgeFrom.*\n1\n/s);
-  await page.type("paris", /outlast switchover [^`]+/.exec(text)?.[0] ?? assert.fail());
+  await page.type("paris", /(?<=`)outlast switchover -f [^`]+/.exec(text)?.[0] ?? assert.fail());
   await update("paris");
   await page.type("paris", STATUS);
   const synchronous = psql("SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
@@ -73,9 +73,9 @@ async function enforceRegions(page: ManualPageSession): Promise<void> {
 }
 
 async function readKeptDirectory(page: ManualPageSession): Promise<void> {
-  const text = readGuide("forced-recovery");
+  const text = readGuide("outage");
   await page.type("london", /^export .*/m.exec(text)?.[0] ?? assert.fail());
-  const recovery = /^outlast failover .*--allow-data-loss.*/m.exec(text)?.[0] ?? assert.fail();
+  const recovery = /^outlast failover .*--lost.*--allow-data-loss.*/m.exec(text)?.[0] ?? assert.fail();
   await page.type(
     "london",
     "nft 'table ip partition { chain incoming { type filter hook input priority 0; ip saddr 192.0.2.0/24 drop; }; }'",
@@ -83,11 +83,12 @@ async function readKeptDirectory(page: ManualPageSession): Promise<void> {
   await page.type("orly", psql("CREATE TABLE divergent AS SELECT 42"));
   await untilPrinted(page, "paris", psql("TABLE divergent"), /^42\n/);
   await untilPrinted(page, "london", STATUS, /--lost/);
-  await page.type("london", recovery.replace("plan.yaml", "ledger.yaml").replace("frankfurt", "orly"));
+  await page.type("london", recovery.replace("frankfurt", "orly"));
   await page.type("london", "nft delete table ip partition");
   await untilPrinted(page, "paris", psql("TABLE divergent"), /"divergent" does not exist/);
 
-  const script = blocksOf(text, "text").find((block) => block.startsWith("cp ")) ?? assert.fail();
+  const script =
+    blocksOf(readGuide("failover"), "text").find((block) => block.startsWith("cp ")) ?? assert.fail();
   await page.type("paris", writeCommand("/var/tmp/read.sh", script.replace("TIME", "*")));
   await page.type("paris", "systemd-run --uid outlast --unit kept sh -e /var/tmp/read.sh");
   await untilPrinted(

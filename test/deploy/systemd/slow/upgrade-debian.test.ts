@@ -1,4 +1,4 @@
-// Follows "Upgrade the operating system" in docs/how-to/operate.md under a live client: each site in turn runs a real
+// Follows "Upgrade the operating system" in docs/how-to/upgrade.md under a live client: each site in turn runs a real
 // `apt-get dist-upgrade` from Debian 12 to 13, and reboots. The servers have no internet access, so their root already has
 // the new release's sources and downloaded packages.
 import assert from "node:assert/strict";
@@ -22,7 +22,7 @@ const downloadDebian13 = (root: DebianRoot) =>
 
 async function upgradeDebian({ network, postgresqlVersion }: ServerLab): Promise<void> {
   const { commands, plan, addresses } = readAdoptionGuide(postgresqlVersion);
-  const guide = manualCommands(readFileSync("docs/how-to/operate.md", "utf8"));
+  const guide = manualCommands(readFileSync("docs/how-to/upgrade.md", "utf8"));
   await using page = await startManualPageSession(network, addresses);
   await page.each(writeCommand("shop.yaml", plan));
   await startPlainCluster(page, postgresqlVersion, addresses);

@@ -1,4 +1,4 @@
-// Runs the upgrade commands of docs/how-to/operate.md inside the namespaces of test/support/rig/run-rig.ts, as root of the machine. One JSON line for each
+// Runs the upgrade commands of docs/how-to/upgrade.md inside the namespaces of test/support/rig/run-rig.ts, as root of the machine. One JSON line for each
 // procedure. Agents are started and stopped in place of `install` and `uninstall`, and binaries are mounted in place of `apt-get`.
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -33,7 +33,7 @@ export interface UpgradeResult {
 const [, directory = "", newer = ""] = process.argv.slice(2);
 const WAIT_MS = 200_000;
 const PROGRAMS = "/usr/lib/postgresql";
-const page = manualCommands(await readFile("docs/how-to/operate.md", "utf8"));
+const page = manualCommands(await readFile("docs/how-to/upgrade.md", "utf8"));
 const plan = join(directory, "plan.yaml");
 const acknowledged: string[] = [];
 

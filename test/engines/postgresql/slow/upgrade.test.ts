@@ -1,4 +1,4 @@
-// The upgrade procedures of docs/how-to/operate.md, run from that page.
+// The upgrade procedures of docs/how-to/upgrade.md, run from that page.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { chmod, mkdtemp, realpath } from "node:fs/promises";

@@ -1,4 +1,4 @@
-// Runs the drill of docs/how-to/application-recovery.md.
+// Runs the drill of docs/how-to/application-backups.md#restore-or-fail-over.
 import assert from "node:assert/strict";
 import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// Restores an application's claim and a plan's database to the same time, as docs/how-to/application-recovery.md describes.
+// Restores an application's claim and a plan's database to the same time, as docs/how-to/application-backups.md#restore-or-fail-over describes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { outlastObject } from "../../../../src/deploy/kubernetes/application-backups/drill/lab-objects.ts";

@@ -1,4 +1,4 @@
-// Measures a user-managed active/active database, given one URL for each site (docs/how-to/measure-divergence.md).
+// Measures a user-managed active/active database, given one URL for each site (docs/how-to/active-active.md#measure-your-own-database).
 //
 //   inspect ─► open the accounts, check replication ─► clients and polls at every site ─► the user's fault and heal
 //           ─► wait for the sites to settle ─► read back every site ─► delete the run's rows
