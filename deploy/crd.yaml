@@ -177,7 +177,7 @@ spec:
                     - name
                 links:
                   type: array
-                  description: "The network between the sites: exactly one link for each pair. The lab emulates these values, and the balancer and the plan's timing checks use the round-trip times. Default: none, for a single site."
+                  description: "The network between the sites: exactly one link for each pair. The lab emulates these values, and the lease, the health checks and every timeout between sites are derived from the round-trip times. Default: none, for a single site."
                   items:
                     type: object
                     properties:
@@ -191,7 +191,7 @@ spec:
                           maxLength: 32
                       roundTrip:
                         type: string
-                        description: The round-trip time of the link, such as `10ms`.
+                        description: The round-trip time of the link, such as `10ms`. At most `500ms`.
                         pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                         allOf:
                           - pattern: ^(?:\d)
@@ -471,7 +471,7 @@ spec:
                         - manual
                     lease:
                       type: object
-                      description: The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead.
+                      description: The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.
                       properties:
                         ticket:
                           type: string
@@ -1005,14 +1005,14 @@ spec:
                           description: "Set to `{}` to test only whether the port is open. Cannot be combined with `http`, `databases: yours` or `engine: program`."
                         interval:
                           type: string
-                          description: "The interval between health checks. Default: `250ms`; without a workload, `3s`."
+                          description: "The interval between health checks. Default: `250ms`, or like `timeout` between distant sites; without a workload, `3s`."
                           pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                           allOf:
                             - pattern: ^(?:.*[1-9])
                             - pattern: ^(?:\d)
                         timeout:
                           type: string
-                          description: "The time limit for one health check. Must be longer than the round trip to the farthest site, and at most `fall` × `interval`. A check also ends when the next one starts, so raise `interval` too for a slow site. Default: `200ms`; without a workload, `2s`."
+                          description: "The time limit for one health check. Must be longer than the round trip to the farthest site, and at most `fall` × `interval`. A check also ends when the next one starts, so raise `interval` too for a slow site. Default: `200ms`, or three round trips if a link exceeds 50 ms and `interval` is not set; without a workload, `2s`."
                           pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                           allOf:
                             - pattern: ^(?:.*[1-9])

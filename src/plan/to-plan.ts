@@ -32,6 +32,7 @@ import { toDnsProviders } from "./schema/dns-providers.ts";
 import { toEndpoint, withEastWest } from "./schema/east-west.ts";
 import { toDnsServer } from "./schema/dns-server.ts";
 import { toProofSpec } from "./schema/proof.ts";
+import { healthTimingFor, planDelay } from "../core/failover/link-timings.ts";
 
 function toPolicy(policy: PlanDocument["spec"]["balancer"]["policy"]): BalancerPolicy {
   if (policy === "latency") return { kind: "latency" };
@@ -165,6 +166,17 @@ export function toSiteLayout(
 export const toObjectives = ({ objectives }: Pick<PlanDocument["spec"], "objectives">): Plan["objectives"] =>
   objectives.map(({ survive, rto, rpo }) => ({ survive, recoveryTimeMs: ms(rto), recoveryPointMs: ms(rpo) }));
 
+/** Unless the plan sets the interval or the timeout, both follow the links. */
+function toHealthTiming(
+  { interval, timeout, fall, rise }: WrittenBalancer["health"],
+  layout: SiteLayout,
+): BalancerSpec["timing"] {
+  const timing = { intervalMs: ms(interval ?? "250ms"), timeoutMs: ms(timeout ?? "200ms"), fall, rise };
+  const followsLinks =
+    (interval ?? timeout) === undefined && planDelay(layout).excessRoundTripMs !== undefined;
+  return followsLinks ? healthTimingFor(layout, timing) : timing;
+}
+
 /** Converts the keys whose meaning does not depend on the workload. */
 export function toBalancer(balancer: WrittenBalancer, layout: SiteLayout): BalancerSpec {
   const readHostname = balancer.readers?.hostname ?? balancer.readHostname;
@@ -181,12 +193,7 @@ export function toBalancer(balancer: WrittenBalancer, layout: SiteLayout): Balan
       balancer.health.tcp === undefined
         ? { kind: "http", path: balancer.health.http?.path ?? "/health/ready" }
         : { kind: "tcp" },
-    timing: {
-      intervalMs: ms(balancer.health.interval),
-      timeoutMs: ms(balancer.health.timeout),
-      fall: balancer.health.fall,
-      rise: balancer.health.rise,
-    },
+    timing: toHealthTiming(balancer.health, layout),
     virtualAddress: balancer.virtualAddress ?? DEFAULT_VIRTUAL_ADDRESSES[layoutFamily(layout)],
     port: PORTS.frontend, // The real default depends on the rest of the plan.
     ...toServices(balancer),

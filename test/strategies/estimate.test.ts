@@ -40,7 +40,7 @@ for (const file of globSync("examples/*.yaml")) {
   });
 
   test(`${file}: longer links raise the worst RTO`, async () => {
-    const [near, far] = [await estimate(plan), await estimate(changed(plan, { link: { roundTripMs: 200 } }))];
+    const [near, far] = [await estimate(plan), await estimate(changed(plan, { link: { roundTripMs: 400 } }))];
     assert.ok(Number(far.rto.dns.worstMs) > Number(near.rto.dns.worstMs));
   });
 

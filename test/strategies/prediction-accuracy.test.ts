@@ -59,6 +59,8 @@ for (const [example, bench, figure, timeoutMs, regions] of RECORDED)
 const NOT_CALIBRATED = [
   // The lab of five sites saturates two cores during a failover, so its runs are too imprecise to calibrate the model.
   "examples/two-regions.yaml",
+  // The benchmark `distance` compares the prediction at these distances.
+  "examples/intercontinental.yaml",
   // The benchmark has no recorded runs of the plans with user databases.
   "examples/backup.yaml",
   "examples/mariadb-yours.yaml",

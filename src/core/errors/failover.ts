@@ -99,6 +99,20 @@ export const FAILOVER_ERRORS = {
     remedy:
       "Raise spec.strategy.tolerance to the suggested value, or find what delays the network or the consensus store's disk.",
   },
+  LINK_TOO_LONG: {
+    exitCodes: [],
+    meaning:
+      "The agent's plan has a link beyond the supported limit, or a lease or health check that is too short for its links. The agent runs with it regardless.",
+    remedy:
+      "Run 'outlast check' for the values that would work, and install the corrected plan on each site.",
+  },
+  LINK_DIFFERS_FROM_PLAN: {
+    exitCodes: [],
+    meaning:
+      "The measured round trip between two sites contradicts the plan, from which the timeouts and the predicted RTO are derived.",
+    remedy:
+      "Check the network. If the measurement is normal, correct spec.links and install the plan on each site.",
+  },
   DISK_LOW: {
     exitCodes: [],
     meaning:

@@ -20,6 +20,8 @@ export interface LeaseTimings {
   readonly stuckMs: number;
   /** The holder renews only if its last local commit is at most this old. */
   readonly proofOfLifeMs: number;
+  /** The `LinkDelay` of the longest link (link-timings.ts). */
+  readonly excessRoundTripMs?: number | undefined;
 }
 
 /** The right to serve or, until the epoch is opened, to lead its failover. The holder renews it. */

@@ -31,7 +31,7 @@ export const TOLERANCE_MAX_MS = 60_000;
 const threeRenewalsMs = ({ renewalMs, retryMs }: LeaseTimings): number => renewalMs * 3 + retryMs;
 
 /**
- * The timings that a plan results in. A stall can begin just before a renewal is due, so silence = tolerance + renewal; the default
+ * The timings for near sites; `planLeaseTimings` also allows for the links. A stall can begin just before a renewal is due, so silence = tolerance + renewal; the default
  * silence is a tolerance of 0.5 s. A tolerance never changes ticket, fence or margin, which bound the time in which bytes pass.
  */
 export function leaseTimingsOf({

@@ -21,6 +21,7 @@ import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
 import { queryBalancerOnlyStatus } from "../../network/balancer/status/query.ts";
 import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
+import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
 
 export interface OperatorProcessOptions extends CertificatesOption, ApiServerAccess {
   readonly site?: string;
@@ -53,7 +54,11 @@ export async function runOperatorProcess(
   const queryAgents = async (plan: Plan, requestSignal: AbortSignal) => {
     const identity = await identityFor(plan);
     return await withClientIdentity(identity, () =>
-      querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal: requestSignal }),
+      querySites(plan, {
+        timeoutMs: linkTimeoutMs(STATUS_TIMEOUT_MS, "request", planDelay(plan)),
+        clock,
+        signal: requestSignal,
+      }),
     );
   };
   /** An unreadable certificate is returned as an error message, like a missing response. */

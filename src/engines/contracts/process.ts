@@ -1,14 +1,15 @@
 // Defines how Outlast runs an engine: its binaries, a member's location, and a description of its process.
 import type { EngineKind, Plan } from "../../core/plan/plan.ts";
+import type { LinkDelay } from "../../core/failover/link-timings.ts";
 import type { Outcome } from "../../core/outcome.ts";
 
-/** How to reach a member, whoever runs it. */
-export interface MemberLocation {
+/** How to reach a member, whoever runs it. The delay is that of the longest link to another member. */
+export interface MemberLocation extends LinkDelay {
   /** The site's name. Each site has one member. */
   readonly name: string;
   readonly address: string;
   /** All members, this one included. */
-  readonly members: readonly { readonly name: string; readonly address: string }[];
+  readonly members: readonly MemberAddress[];
   /** The private address that the member listens on if `address` is fenced. */
   readonly listenAddress?: string;
   /** The port at which members reach each other at `address`, if it differs from the client port. */
@@ -27,7 +28,10 @@ export interface MemberLocation {
   readonly memberDirectory?: string;
 }
 
-export type MemberAddress = Pick<MemberLocation, "name" | "address">;
+export interface MemberAddress extends LinkDelay {
+  readonly name: string;
+  readonly address: string;
+}
 
 export interface EngineInstallation {
   readonly engine: EngineKind;

@@ -61,7 +61,7 @@ export function etcdEngine(options: EtcdOptions): Engine {
       const attached = attachEtcd(member, clock, etcd, quotaBytes);
       const read = async (signal: AbortSignal) =>
         (await listEtcdMembers(etcd, { signal, requireLeader: true })).kind === "done";
-      return options.checksCatchUp === true ? requireCatchUp(attached, read, clock) : attached;
+      return options.checksCatchUp === true ? requireCatchUp(attached, read, clock, member) : attached;
     },
     client: etcdEngineClient,
     membership: {

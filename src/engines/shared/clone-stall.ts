@@ -5,6 +5,7 @@ import type { Clock } from "../../platform/runtime/clock.ts";
 import type { MemberSpec, TransferProgress } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 import { describeMemberData } from "./stopped-member.ts";
+import { linkTimeoutMs } from "../../core/failover/link-timings.ts";
 
 /** Runs `clone`, which must report its progress and end when its signal aborts. It calls `expectSilence` if it has long silent phases ahead. */
 export type CloneStallGuard = <T>(
@@ -25,11 +26,12 @@ const REWIND_LIMIT_MS = 3_600_000;
 const POLL_MS = 1_000;
 
 export function guardCloneStalls(
-  member: Pick<MemberSpec, "name" | "memberDirectory">,
+  member: Pick<MemberSpec, "name" | "memberDirectory" | "excessRoundTripMs">,
   clock: Clock,
   kind: "clone" | "rewind" = "clone",
 ): CloneStallGuard {
-  const firstLimitMs = kind === "clone" ? FIRST_LIMIT_MS : REWIND_LIMIT_MS;
+  const firstLimitMs =
+    kind === "clone" ? linkTimeoutMs(FIRST_LIMIT_MS, "schemaDump", member) : REWIND_LIMIT_MS;
   let limitMs = firstLimitMs;
   return async (onProgress, signal, clone) => {
     const [stalled, finished] = [new AbortController(), new AbortController()];

@@ -1,10 +1,14 @@
-// Measures the round trip to every other site with one connection a second, and logs deviations from the plan. A
+// Measures the round trip to every other site with one connection a second, and reports deviations from the plan. A
 // refused connection also takes one round trip. Timeouts are ignored, because peers and balancers detect partitions.
 import { connect } from "node:net";
 import { linkBetween, type Plan, PORTS } from "../../core/plan/plan.ts";
+import { linkProblems } from "../../core/failover/link-problems.ts";
+import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import type { ProblemBoard } from "./readiness/problem-board.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
+import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
 
 const INTERVAL_MS = 1_000;
 const TIMEOUT_MS = 1_000;
@@ -18,6 +22,7 @@ export interface LinkMonitorOptions {
   readonly plan: Plan;
   readonly site: string;
   readonly peers: readonly { readonly name: string; readonly address: string }[];
+  readonly problems?: Pick<ProblemBoard, "report">;
   readonly clock: Clock;
   readonly log: Pick<Log, "emit">;
   /** Default: 1 s. */
@@ -53,9 +58,31 @@ export function assessLink(
   return { plannedMs, measuredMs, deviates: Math.abs(measuredMs - plannedMs) > toleranceMs };
 }
 
+/** A busy machine can add this much to every sample. */
+const DEVIATION_MIN_MS = 50;
+
+/** Warns only of a deviation that is large enough to affect the timeouts. */
+export function linkDeviationProblems(to: string, measurement: LinkMeasurement | null): SiteProblem[] {
+  if (measurement?.deviates !== true) return [];
+  const { plannedMs, measuredMs } = measurement;
+  if (Math.abs(measuredMs - plannedMs) <= DEVIATION_MIN_MS) return [];
+  return [
+    warningProblem(
+      "LINK_DIFFERS_FROM_PLAN",
+      `the round trip to ${to} is ${Math.round(measuredMs)} ms, but the plan states ${plannedMs} ms, so ${measuredMs > plannedMs ? "timeouts may be too short" : "a failover may wait longer than necessary"}`,
+      `check the network, or set this link's roundTrip in spec.links to ${Math.ceil(measuredMs)}ms`,
+    ),
+  ];
+}
+
 /** Runs until the signal aborts. */
 export async function monitorLinks(options: LinkMonitorOptions, signal: AbortSignal): Promise<void> {
-  const { plan, site, peers, clock, log, intervalMs = INTERVAL_MS } = options;
+  const { plan, site, peers, problems, clock, log, intervalMs = INTERVAL_MS } = options;
+  problems?.report(
+    "link timings",
+    linkProblems(plan).map(({ reason, remedy }) => warningProblem("LINK_TOO_LONG", reason, remedy)),
+  );
+  const timeoutMs = linkTimeoutMs(TIMEOUT_MS, "message", planDelay(plan));
   const links = peers.map(({ name, address }) => ({
     name,
     address,
@@ -65,10 +92,11 @@ export async function monitorLinks(options: LinkMonitorOptions, signal: AbortSig
   }));
   while (!signal.aborted) {
     for (const link of links) {
-      const tookMs = await roundTrip(link.address, TIMEOUT_MS, clock, signal);
+      const tookMs = await roundTrip(link.address, timeoutMs, clock, signal);
       if (tookMs === null) continue;
       link.samplesMs = [...link.samplesMs, tookMs].slice(-SAMPLES_KEPT);
       const measurement = assessLink(link.plannedMs, link.samplesMs, link.deviates);
+      problems?.report(`link to ${link.name}`, linkDeviationProblems(link.name, measurement));
       if (
         measurement === null ||
         measurement.deviates === link.deviates ||

@@ -19,7 +19,8 @@ import { siteSecuring } from "./securing.ts";
 import { startStoreAccess } from "./store/access.ts";
 import { storeDirectory, storeForSecuring } from "./store/local-member.ts";
 import { startStoreWatcher } from "./store/watcher.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
+import { placeStoreLeader } from "./store/leader-placement.ts";
 import { readAgentToken } from "./workflow/workflows.ts";
 import { workflowResponseOf } from "./workflow/requests.ts";
 import {
@@ -57,6 +58,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const { plan, site, dataDirectory, clock, log } = options;
   const { self, voters } = storeVotersOf(options);
   const peers = voters.filter(({ name }) => name !== site);
+  const timings = planLeaseTimings(plan);
   const stop = new AbortController();
   await using stack = new AsyncDisposableStack();
 
@@ -70,7 +72,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       self,
       voters,
       authors: [],
-      retryMs: DEFAULT_LEASE_TIMINGS.retryMs,
+      retryMs: timings.retryMs,
       soleVoter: null,
       forgetStore: async () => {},
     }),
@@ -124,7 +126,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
     storeMember,
     storeDirectory: storeDirectory(dataDirectory),
     isStoreUsable: () => isStoreUp(watcher.readAtMs(), clock.nowMs()),
-    noticeIntervalMs: leaseTimingsOf(plan.strategy).renewalMs,
+    noticeIntervalMs: timings.renewalMs,
     suspend: () => {}, // a witness has no fence, and takes no actions
     restartRequested: restartRequested.resolve,
     problems: newProblemBoard(log),
@@ -134,6 +136,13 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const generationMonitoring = generationMonitor.run();
   const linkMonitoring = monitorLinks({ plan, site, peers, clock, log }, stop.signal);
   const spaceReclaim = storeMember.reclaimSpace(() => witnessView.view, stop.signal);
+  const leaderPlacement = placeStoreLeader({
+    ...options,
+    voters,
+    inputs: () => ({ view: witnessView.view, storeMember: storeMember.status().observed }),
+    moveLeader: storeMember.moveLeader,
+    signal: stop.signal,
+  });
   stack.defer(async () => {
     stop.abort();
     await Promise.all([
@@ -141,6 +150,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       generationMonitoring,
       linkMonitoring,
       spaceReclaim,
+      leaderPlacement,
       storeMember[Symbol.asyncDispose](),
     ]);
   });

@@ -54,7 +54,7 @@ export function witnessStatus(observations: WitnessObservations): AgentStatus {
     recovery: {
       primaryship: epochStatusOf(witnessView.view),
       leaseAgeMs: ageSinceMs(nowMs, witnessView.leaseSeenAtMs),
-      leaseLifeMs: leaseDurationMs(DEFAULT_LEASE_TIMINGS),
+      leaseLifeMs: leaseDurationMs(witnessView.view?.lease?.value ?? DEFAULT_LEASE_TIMINGS),
       fenceOpenFor: null,
       fenceLeavesOpen: [],
       role: "witness",

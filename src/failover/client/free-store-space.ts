@@ -11,6 +11,7 @@ import { buildWorkloadStatus } from "../status/aggregate.ts";
 import { querySites } from "./query-sites.ts";
 import type { StatusAssessment } from "../status/conditions.ts";
 import type { SiteResponse } from "../status/site-response.ts";
+import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
 
 const STATUS_TIMEOUT_MS = 1_000;
 
@@ -69,7 +70,11 @@ async function refuseWhileBusy(
   assess: EtcdCluster["assess"],
   signal: AbortSignal,
 ): Promise<void> {
-  const responses = await querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal });
+  const responses = await querySites(plan, {
+    timeoutMs: linkTimeoutMs(STATUS_TIMEOUT_MS, "request", planDelay(plan)),
+    clock,
+    signal,
+  });
   const { phase, running } = buildWorkloadStatus(plan, responses, assess(responses), { wall: clock.wall() });
   if (running === null && phase !== "taking-over") return;
   throw definiteError(

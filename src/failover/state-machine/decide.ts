@@ -11,6 +11,7 @@
 //
 // Until an epoch is opened, its leader (the coordinator, then the named primary) holds the lease, so one timeout
 // detects the failure of either. All agents act on the same record, so any survivor can continue the failover.
+import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
 import { stallGraceMs } from "../../core/failover/lease-timings.ts";
 import { recordFailoverWait } from "./failover-waits.ts";
 import { recordSurvivingPrimary } from "./restarted-primary.ts";
@@ -28,6 +29,7 @@ import { SAFETY_RULES, type SafetyRules } from "./safety-rules.ts";
 import type { FailoverAction, FailoverDecision, FailoverEvent, FailoverState } from "./site-state.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
 import { isLogPrefix } from "./choose-primary.ts";
+import { linkTimeoutMs, renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
 type Handler<K extends FailoverEvent["kind"]> = (
   rules: SafetyRules,
@@ -233,7 +235,8 @@ function actOnView(
  * The minimum time that the lease holder gets after a store outage before its silence counts. The holder could not
  * renew either and has been retrying, so this allows for one more attempt and one slow store write.
  */
-const graceAfterOutageMs = (silenceMs: number): number => Math.max(250, silenceMs / 8);
+const graceAfterOutageMs = (timings: LeaseTimings): number =>
+  Math.max(linkTimeoutMs(250, "renewal", timings), timings.silenceMs / 8);
 
 /** The longest silence that a site waits for when it knows that the primary will not renew. */
 const KNOWN_DOWN_TIMEOUT_MS = 2_000;
@@ -263,9 +266,9 @@ function recordRead(state: FailoverState, nowMs: number): FailoverState {
   const { timings } = state.settings;
   const { leaseSighting, storeReadAtMs, view } = state;
   const isLeaseUnchanged = leaseSighting !== null && leaseSighting.leaseRevision === view?.lease?.revision;
-  const hasReadGap = storeReadAtMs === null || nowMs - storeReadAtMs > 2 * timings.renewalMs;
+  const hasReadGap = storeReadAtMs === null || nowMs - storeReadAtMs > 2 * renewalPeriodMs(timings);
   if (!isLeaseUnchanged || !hasReadGap) return { ...state, storeReadAtMs: nowMs };
-  const earliestSilenceStartMs = nowMs - timings.silenceMs + graceAfterOutageMs(timings.silenceMs);
+  const earliestSilenceStartMs = nowMs - timings.silenceMs + graceAfterOutageMs(timings);
   const silentSinceMs = Math.max(leaseSighting.silentSinceMs, earliestSilenceStartMs);
   return { ...state, leaseSighting: { ...leaseSighting, silentSinceMs }, storeReadAtMs: nowMs };
 }
@@ -287,7 +290,7 @@ function recordLeaseSighting(rules: SafetyRules, state: FailoverState, nowMs: nu
     };
   if (lease !== null && leaseSighting?.leaseRevision !== lease.revision) {
     const isShortSilence = usesShortSilence && leaseSighting !== null;
-    const silentSinceMs = isShortSilence ? nowMs - timings.silenceMs + 2 * timings.renewalMs : nowMs;
+    const silentSinceMs = isShortSilence ? nowMs - timings.silenceMs + 2 * renewalPeriodMs(timings) : nowMs;
     leaseSighting = { leaseRevision: lease.revision, firstSeenAtMs: nowMs, silentSinceMs };
     usesShortSilence = false;
   }

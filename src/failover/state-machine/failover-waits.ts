@@ -7,6 +7,7 @@ import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { currentSeals } from "./cluster-view.ts";
 import { isRestartedPrimaryUnchecked, RESTARTED_PRIMARY_WAIT_MS } from "./restarted-primary.ts";
 import { type FailoverState, whenReplicaLostNow } from "./site-state.ts";
+import { linkTimeoutMs, renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
 function currentWait({
   site,
@@ -23,14 +24,17 @@ function currentWait({
   if (isChoosing)
     return {
       name: `epoch ${epoch}, ${currentSeals(view).length} seals`,
-      lengthMs: settings.timings.renewalMs,
+      lengthMs: renewalPeriodMs(settings.timings),
     };
   if (
     phase === "named" &&
     member.promotedEpoch === epoch &&
     whenReplicaLostNow({ settings, view }) === "continue"
   )
-    return { name: `epoch ${epoch}, promoted`, lengthMs: STANDBY_STALLED_MS };
+    return {
+      name: `epoch ${epoch}, promoted`,
+      lengthMs: linkTimeoutMs(STANDBY_STALLED_MS, "session", settings.timings),
+    };
   return null;
 }
 

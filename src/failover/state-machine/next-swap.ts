@@ -9,6 +9,7 @@ import { publishPromotionFlags, publishSeal } from "./publish-seal.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import { type FailoverDecision, type FailoverState, whenReplicaLostNow } from "./site-state.ts";
 import { isForcedRecovery, type ProposedSwap, type SwapContext } from "./swap-context.ts";
+import { renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
 /**
  * After this many renewal intervals, an unanswered swap no longer blocks the next one. If it arrives late, it is
@@ -27,7 +28,7 @@ export function nextSwap(
   if (view?.epoch == null || view.lease === null || view.opened === null) return noChange;
   if (
     pendingSwap !== null &&
-    nowMs - pendingSwap.sentAtMs < SWAP_TIMEOUT_RENEWALS * settings.timings.renewalMs
+    nowMs - pendingSwap.sentAtMs < SWAP_TIMEOUT_RENEWALS * renewalPeriodMs(settings.timings)
   )
     return noChange;
   const epochRecord = view.epoch.value;

@@ -3,6 +3,7 @@ import { mayOpenFence } from "./decide.ts";
 import { SWAP_TIMEOUT_RENEWALS } from "./next-swap.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverState } from "./site-state.ts";
+import { renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
 /** Returns the earliest time after `nowMs` at which a tick can have an effect, or null if only another event can. */
 export function nextTickAtMs(rules: SafetyRules, state: FailoverState, nowMs: number): number | null {
@@ -10,7 +11,7 @@ export function nextTickAtMs(rules: SafetyRules, state: FailoverState, nowMs: nu
   if (distrustReason !== null) return null;
   const dueTimesMs: number[] = [];
   if (pendingSwap !== null)
-    dueTimesMs.push(pendingSwap.sentAtMs + SWAP_TIMEOUT_RENEWALS * settings.timings.renewalMs);
+    dueTimesMs.push(pendingSwap.sentAtMs + SWAP_TIMEOUT_RENEWALS * renewalPeriodMs(settings.timings));
   if (state.failoverWait !== undefined) dueTimesMs.push(state.failoverWait.untilMs);
   if (holder.kind === "holding") {
     dueTimesMs.push(holder.nextRenewalAtMs);

@@ -9,6 +9,7 @@ import { checkServerCertificate, componentUrl } from "../../platform/certificate
 import { requestComponent } from "../../platform/protocols/http/client.ts";
 import { jsonPost } from "../../platform/protocols/http/request.ts";
 import { hasEastWest, planMembers } from "../east-west/plan/plan-members.ts";
+import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
 
 const TIMEOUT_MS = 1_000;
 
@@ -37,7 +38,7 @@ export function notifyGateways(plan: RoutingPlan, site: string): void {
   for (const { address, certifiedAddress } of gatewayContacts(plan))
     requestComponent(componentUrl(address, PORTS.balancer) + BALANCER_ROUTES.checkNow.path, {
       ...jsonPost(JSON.stringify({ site })),
-      signal: AbortSignal.timeout(TIMEOUT_MS),
+      signal: AbortSignal.timeout(linkTimeoutMs(TIMEOUT_MS, "request", planDelay(plan))),
       checkServerIdentity: (_host: string, certificate: PeerCertificate) =>
         checkServerCertificate(certifiedAddress, certificate),
       // oxlint-disable-next-line outlast/no-discarded-error -- This only brings the gateway's next probe forward.

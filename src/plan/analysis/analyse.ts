@@ -10,8 +10,9 @@ import { type YearlyDowntime, yearlyDowntime } from "./downtime.ts";
 import type { DrillEvidence } from "./drill-record.ts";
 import { type DrillReview, reviewDrills } from "./last-drill.ts";
 import type { Finding, RuleDescription, RuleMatch } from "./rule.ts";
-import { INVALID_PLAN, RULES, UNUSABLE_HOST_NAME } from "./rules.ts";
+import { INVALID_PLAN, LINK_TOO_LONG, RULES, UNUSABLE_HOST_NAME } from "./rules.ts";
 import type { Problem } from "../../core/problem.ts";
+import { linkProblems } from "../../core/failover/link-problems.ts";
 
 export interface PlanExplanation {
   readonly estimate: RecoveryEstimate;
@@ -90,6 +91,7 @@ export async function analysePlan(
   });
   const findings = [
     ...unusableHosts(plan, hosts).map((match) => located(UNUSABLE_HOST_NAME, match)),
+    ...linkProblems(plan).map((match) => located(LINK_TOO_LONG, match)),
     ...RULES.flatMap((rule) => rule.check(input).map((match) => located(rule, match))),
   ];
   return { file, plan, explanation, findings: findings.toSorted(compareFindings) };

@@ -7,6 +7,7 @@ import { OBJECTIVE_RULES } from "./objective-rules.ts";
 import { PLAN_RULES } from "./plan-rules.ts";
 import type { RuleDescription } from "./rule.ts";
 import { PROOF_RULES } from "./proof.ts";
+import { ROUND_TRIP_MAX_MS } from "../../core/failover/link-timings.ts";
 
 /** The rules for a valid plan. */
 export const RULES = [
@@ -31,6 +32,12 @@ export const UNUSABLE_HOST_NAME = {
   summary: "A site's host name does not resolve to exactly one usable IP address.",
 } as const satisfies RuleDescription;
 
+export const LINK_TOO_LONG = {
+  id: "link-too-long",
+  severity: "error",
+  summary: `A link's round trip exceeds ${ROUND_TRIP_MAX_MS} ms, or is too long for the plan's lease or health checks.`,
+} as const satisfies RuleDescription;
+
 export const UNKNOWN_APPLICATION_RTO = {
   id: "unknown-application-rto",
   severity: "warning",
@@ -41,6 +48,7 @@ export const UNKNOWN_APPLICATION_RTO = {
 export const RULE_DESCRIPTIONS: readonly RuleDescription[] = [
   INVALID_PLAN,
   UNUSABLE_HOST_NAME,
+  LINK_TOO_LONG,
   ...RULES,
   UNKNOWN_APPLICATION_RTO,
 ];

@@ -66,11 +66,11 @@ export const BALANCER_KEYS: KeyDescriptions = {
   ),
   "spec.balancer.health.interval": keyDescription(
     "The interval between health checks.",
-    "`250ms`; without a workload, `3s`",
+    "`250ms`, or like `timeout` between distant sites; without a workload, `3s`",
   ),
   "spec.balancer.health.timeout": keyDescription(
     "The time limit for one health check. Must be longer than the round trip to the farthest site, and at most `fall` × `interval`. A check also ends when the next one starts, so raise `interval` too for a slow site.",
-    "`200ms`; without a workload, `2s`",
+    "`200ms`, or three round trips if a link exceeds 50 ms and `interval` is not set; without a workload, `2s`",
   ),
   "spec.balancer.health.fall": keyDescription(
     "The number of consecutive failed checks that mark a site as down.",

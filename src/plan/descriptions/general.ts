@@ -59,11 +59,13 @@ export const GENERAL_KEYS: KeyDescriptions = {
     "none",
   ),
   "spec.links": keyDescription(
-    "The network between the sites: exactly one link for each pair. The lab emulates these values, and the balancer and the plan's timing checks use the round-trip times.",
+    "The network between the sites: exactly one link for each pair. The lab emulates these values, and the lease, the health checks and every timeout between sites are derived from the round-trip times.",
     "none, for a single site",
   ),
   "spec.links[].between": keyDescription("The two sites that the link connects, such as `[paris, london]`."),
-  "spec.links[].roundTrip": keyDescription("The round-trip time of the link, such as `10ms`."),
+  "spec.links[].roundTrip": keyDescription(
+    "The round-trip time of the link, such as `10ms`. At most `500ms`.",
+  ),
   "spec.links[].jitter": keyDescription(
     "The variation of the one-way delay in each direction, uniform around half the round-trip time.",
   ),

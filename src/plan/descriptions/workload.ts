@@ -137,7 +137,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "`automatic` for PostgreSQL, otherwise `manual`",
   ),
   "spec.strategy.lease": keyDescription(
-    "The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead.",
+    "The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.",
   ),
   "spec.strategy.lease.ticket": keyDescription(
     "The time within which a lease renewal must be confirmed. At least `300ms`, or `200ms` with `storeDisk: own`.",

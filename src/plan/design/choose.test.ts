@@ -43,7 +43,7 @@ const anyOptions = fc
       freq: 2,
     }),
     witness: fc.option(fc.nat(2), { freq: 2 }),
-    roundTrips: fc.array(fc.constantFrom("0.3ms", "2ms", "10ms", "35ms", "900km", "140ms", "600ms"), {
+    roundTrips: fc.array(fc.constantFrom("0.3ms", "2ms", "10ms", "35ms", "900km", "140ms", "500ms"), {
       minLength: 15,
       maxLength: 15,
     }),

@@ -13,7 +13,8 @@ import { planDocumentSchema } from "../schema/document.ts";
 import { toPlan } from "../to-plan.ts";
 import { commentedPlan, withUserDatabasesAndTls } from "./commented-plan.ts";
 import type { Requirements } from "./requirements.ts";
-import { deriveVariant, healthTimingFor, VARIANT_IDS, type VariantId, variantById } from "./variants.ts";
+import { deriveVariant, VARIANT_IDS, type VariantId, variantById } from "./variants.ts";
+import { healthTimingFor } from "../../core/failover/link-timings.ts";
 
 /** The part of the RTO objective that a tolerance may not use up, because the estimate assumes machines that are not overloaded. */
 export const RTO_MARGIN = 0.25;

@@ -1,6 +1,7 @@
 // Turns the distances between sites, given as round trip times or in kilometres, into a plan's links. Pure.
 import { usageError } from "../../core/outcome.ts";
 import { formatDurationMs, parseDurationMs } from "../../core/text/units.ts";
+import { ROUND_TRIP_MAX_MS } from "../../core/failover/link-timings.ts";
 
 export interface Distance {
   readonly roundTripMs: number;
@@ -21,8 +22,6 @@ export const KILOMETRE_RULE = "1.5 ms per 100 km plus 1 ms, rounded up";
 
 /** Half of the Earth's circumference. */
 const KILOMETRES_MAX = 20_040;
-/** Longer than a round trip over a geostationary satellite. */
-const ROUND_TRIP_MAX_MS = 1_000;
 /** Rounded figures can break the triangle inequality slightly. */
 const TRIANGLE_SLACK = 1.1;
 
@@ -39,7 +38,7 @@ export function parseDistance(text: string): Distance {
   if (roundTripMs === null) throw usageError(`${JSON.stringify(text)} is not a distance`, WHERE, FORM);
   if (roundTripMs === 0 || roundTripMs > ROUND_TRIP_MAX_MS)
     throw usageError(
-      `a round trip of ${text} between two sites is not plausible`,
+      `a round trip of ${text} between two sites is not supported`,
       WHERE,
       `give more than 0ms and at most ${formatDurationMs(ROUND_TRIP_MAX_MS)}, as ping reports it`,
     );

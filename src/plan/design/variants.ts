@@ -6,7 +6,6 @@ import {
   type BalancerSpec,
   dataSites,
   type EngineKind,
-  type HealthTiming,
   longestRoundTripMs,
   type Objective,
   type Plan,
@@ -18,6 +17,7 @@ import type { StrategyVariant, VariantLayout } from "../../strategies/shared/var
 import { VARIANTS, type VariantId } from "../../strategies/variants.ts";
 import { formatPlan } from "../format.ts";
 import { parsePlan } from "../parse.ts";
+import { healthTimingFor } from "../../core/failover/link-timings.ts";
 
 export { VARIANT_IDS, type VariantId } from "../../strategies/variants.ts";
 
@@ -66,16 +66,6 @@ export function variantOf(plan: Plan): VariantId {
   const variant = VARIANTS.find((each) => each.matches(plan));
   if (variant === undefined) throw new RangeError(`plan ${plan.name} matches no variant`);
   return variant.id;
-}
-
-/** Lengthens the health checks, if necessary, so that the farthest site has two round trips to connect and respond. */
-export function healthTimingFor(
-  plan: Pick<Plan, "links" | "clientRoundTripMs">,
-  minimum: HealthTiming,
-): HealthTiming {
-  const neededMs = Math.ceil((2 * (plan.clientRoundTripMs + longestRoundTripMs(plan))) / 50 + 1) * 50;
-  if (minimum.timeoutMs >= neededMs) return minimum;
-  return { ...minimum, timeoutMs: neededMs, intervalMs: Math.max(minimum.intervalMs, neededMs) };
 }
 
 const relax = (objective: Objective, { usualObjective }: StrategyVariant): Objective => ({

@@ -16,6 +16,7 @@ import { programRules } from "./program.ts";
 import { routingOptionRules } from "./routing-policy.ts";
 import { dnsZoneRules } from "./dns-zone.ts";
 import { dnsProviderRules } from "./dns-providers.ts";
+import { healthTimingFor } from "../../core/failover/link-timings.ts";
 
 const plural = (count: number, word: string) => `${count} ${word}${count === 1 ? "" : "s"}`;
 
@@ -56,7 +57,7 @@ function timingRules(plan: RoutingPlan): RuleViolation[] {
     return [
       ruleError(
         path,
-        `the farthest site needs at least ${show(farthestMs)} to respond, so a timeout of ${show(timeoutMs)} would always mark it as down`,
+        `the farthest site needs at least ${show(farthestMs)} to respond, so a timeout of ${show(timeoutMs)} would always mark it as down: set interval and timeout to ${show(healthTimingFor(plan, plan.balancer.timing).timeoutMs)}`,
       ),
     ];
   if (timeoutMs > intervalMs)

@@ -207,8 +207,8 @@ const health = z.strictObject({
     .strictObject({ path: text('a path such as "/health/ready"', /^\/[!-~]*$/).default("/health/ready") })
     .optional(),
   tcp: z.strictObject({}).optional(),
-  interval: positiveDuration("250ms").default("250ms"),
-  timeout: positiveDuration("200ms").default("200ms"),
+  interval: positiveDuration("250ms").optional(),
+  timeout: positiveDuration("200ms").optional(),
   fall: integer(1, 100).default(2),
   rise: integer(1, 100).default(3),
 });

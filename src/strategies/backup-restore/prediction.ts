@@ -1,11 +1,12 @@
 // Predicts the outcome of a restore before the fault: it takes as long as the restore test of the same backup, and
 // loses at most the backups' RPO. Pure.
 import type { DrillPrediction } from "../../core/results/drill-result.ts";
-import { leaseDurationMs, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
+import { leaseDurationMs } from "../../core/failover/lease-timings.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { PredictedClients, PredictedTerm, PredictionCase } from "../estimate.ts";
 import { predictForClients } from "../shared/client-prediction.ts";
 import { farthestClientMs, type Outage, routeTerm, term, withRerouting } from "../shared/prediction.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
 
 /** The time until the operator requests the failover. The simulated operator is fast; a real one adds more. */
 export const OPERATOR_DECISION_MS = 2_000;
@@ -68,7 +69,7 @@ export function coldSiteOutage(
   restoreTerms: readonly PredictedTerm[],
   predictionCase: PredictionCase,
 ): Outage {
-  const leaseMs = leaseDurationMs(leaseTimingsOf(plan.strategy));
+  const leaseMs = leaseDurationMs(planLeaseTimings(plan));
   const startup = term(
     "startup",
     Math.max(STARTUP_MS, leaseMs - OPERATOR_DECISION_MS),

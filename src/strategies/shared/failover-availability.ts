@@ -7,7 +7,7 @@
 //
 // With acknowledgeFrom: other-regions, only the standbys outside the primary's region count as such.
 import { hasSingleVoter, type FailoverStrategy, type Plan } from "../../core/plan/plan.ts";
-import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { leaseWaitMs } from "../../core/failover/lease-timings.ts";
 import { allowedLossMs } from "../../failover/state-machine/data-loss/loss-budget.ts";
 import { sealsNeeded } from "../../failover/state-machine/quorum.ts";
 import {
@@ -24,6 +24,7 @@ import type {
   StrategyAvailability,
 } from "../availability.ts";
 import { POSITION_AGE_MS } from "./failover-notes.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
 
 export interface FailoverAvailabilityOptions {
   /** The data loss that the agents estimate for a failover without the primary's log, while replication keeps up. */
@@ -40,7 +41,7 @@ export function failoverAvailability(
 ): StrategyAvailability {
   const { candidates, acknowledgements, trigger, whenReplicaLost, whenBehind } = plan.strategy;
   const {
-    estimatedLossMs = leaseWaitMs(leaseTimingsOf(plan.strategy)) + POSITION_AGE_MS,
+    estimatedLossMs = leaseWaitMs(planLeaseTimings(plan)) + POSITION_AGE_MS,
     servesStaleReads = () => false,
   } = options;
   const isSingleVoter = hasSingleVoter(plan);

@@ -1,7 +1,8 @@
 // Describes the risks that a valid plan with a primary accepts, for `outlast check`.
 import type { Plan, FailoverStrategy } from "../../core/plan/plan.ts";
 import type { PlanRemark } from "../../core/plan/violation.ts";
-import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
 
 /** The age of the log position that the primary's agent has published: one poll plus one lease renewal. */
 export const POSITION_AGE_MS = 450;
@@ -45,10 +46,11 @@ export function replicationNotes({ strategy, objectives }: Plan<FailoverStrategy
   ];
 }
 
-export function automaticFailoverWarnings({ strategy, objectives }: Plan<FailoverStrategy>): PlanRemark[] {
+export function automaticFailoverWarnings(plan: Plan<FailoverStrategy>): PlanRemark[] {
+  const { strategy, objectives } = plan;
   const objective = objectives.find(({ recoveryPointMs }) => recoveryPointMs > 0);
   if (strategy.acknowledgements > 0 || strategy.trigger !== "automatic" || objective === undefined) return [];
-  const minimumMs = leaseWaitMs(leaseTimingsOf(strategy)) + POSITION_AGE_MS;
+  const minimumMs = leaseWaitMs(planLeaseTimings(plan)) + POSITION_AGE_MS;
   return objective.recoveryPointMs >= minimumMs
     ? []
     : [

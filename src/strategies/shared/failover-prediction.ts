@@ -3,7 +3,7 @@
 //    fault ─► detect ─► check the data loss ─► promote ─┐
 //    fault ─► the old primary's lease expires ──────────┴─► first commit ─► route
 import { longestLinkMs, type Plan, siteOf, type FailoverStrategy } from "../../core/plan/plan.ts";
-import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { leaseWaitMs } from "../../core/failover/lease-timings.ts";
 import { availableVoterCount, enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import type { EngineFacts, PredictedFault, RecoveryPredictor } from "../contract.ts";
 import type { PredictedTerm, PredictionCase } from "../estimate.ts";
@@ -18,6 +18,12 @@ import {
   unpredictable,
   withRerouting,
 } from "./prediction.ts";
+import {
+  planLeaseTimings,
+  delayBetween,
+  linkTimeoutMs,
+  storeTimings,
+} from "../../core/failover/link-timings.ts";
 
 /**
  * From the opening of the fence to the first commit. No results file has this phase alone, but with it the model gives
@@ -39,6 +45,10 @@ const DEGRADE_MS = 3_000;
 const MEASURED_LINK_MS = 14;
 /** A promotion writes three epoch records and renews the lease once. This is a count; it has not been measured. */
 const STORE_ROUND_TRIPS = 4;
+/** Between distant sites, the store's reads and the clients' first commit no longer hide behind local work (bench/distance.ts). */
+const DISTANT_ROUND_TRIPS = 6;
+/** A synchronous primary serves only once a standby has checked it, connected to it and flushed the promotion. */
+const FOLLOW_ROUND_TRIPS = 26;
 
 /** What a strategy does before the engine can be promoted, such as mounting a volume. */
 export type StartupTerms = (predictionCase: PredictionCase) => readonly PredictedTerm[];
@@ -101,6 +111,14 @@ function withoutFailover(
     : withoutRerouting();
 }
 
+/** The primary's site leads the store if all other sites are distant (failover/agent/store/leader-placement.ts). */
+function leadsStore(plan: Plan<FailoverStrategy>): boolean {
+  const { site } = primaryOf(plan);
+  return plan.sites.every(
+    ({ name }) => name === site || delayBetween(plan, site, name).excessRoundTripMs !== undefined,
+  );
+}
+
 /** If an operator starts the failover, the time counts from the operator's request. */
 export function predictFailover(
   plan: Plan<FailoverStrategy>,
@@ -121,16 +139,34 @@ export function predictFailover(
       "after the failover, too few synchronous standbys remain, so writes block until the failed site returns (spec.strategy.whenReplicaLost)",
     );
   const losesNeighbour = strategy.candidates.filter((name) => failedSites.includes(name)).length > 1;
-  const lease = leaseTimingsOf(strategy);
+  const lease = planLeaseTimings(plan);
   const isAutomatic = strategy.trigger === "automatic";
   // Silence and the lease count from the last renewal, which on average precedes the fault by half an interval.
   const elapsedMs = isAutomatic && predictionCase === "expected" ? lease.renewalMs / 2 : 0;
-  const distanceMs = STORE_ROUND_TRIPS * Math.max(0, longestLinkMs(plan) - MEASURED_LINK_MS);
+  const { excessRoundTripMs = 0 } = lease;
+  const distanceMs =
+    STORE_ROUND_TRIPS * Math.max(0, longestLinkMs(plan) - MEASURED_LINK_MS) +
+    (DISTANT_ROUND_TRIPS + (strategy.acknowledgements > 0 ? FOLLOW_ROUND_TRIPS : 0)) * excessRoundTripMs;
   const detectReason = `the primary has not renewed its lease for ${lease.silenceMs} ms`;
   const promotion = [
     ...(isAutomatic ? [term("detect", lease.silenceMs - elapsedMs, detectReason)] : []),
+    ...(isAutomatic && leadsStore(plan)
+      ? [
+          term(
+            "wait",
+            2 * storeTimings(plan).electionTimeoutMs,
+            "the store's leader has failed with the primary, and another is elected",
+          ),
+        ]
+      : []),
     ...(strategy.acknowledgements === 0
-      ? [term("check data loss", LOSS_ESTIMATE_MS, "the data loss is compared with the RPO objective")]
+      ? [
+          term(
+            "check data loss",
+            linkTimeoutMs(LOSS_ESTIMATE_MS, "storeRequest", lease),
+            "the data loss is compared with the RPO objective",
+          ),
+        ]
       : []),
     ...(losesNeighbour && strategy.acknowledgeFrom !== undefined
       ? [term("wait", lease.renewalMs, "a standby in the old primary's region would be preferred")]

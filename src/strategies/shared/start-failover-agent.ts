@@ -22,6 +22,7 @@ import { defaultCacheDirectory, etcdProvisioningOptions } from "../../platform/r
 import { walArchiveOf } from "./wal-archive.ts";
 import type { FailoverPolicy } from "../../failover/agent/loop/policy.ts";
 import type { SiteAgentOptions } from "../contract.ts";
+import { planDelay } from "../../core/failover/link-timings.ts";
 
 type WiringOptions = Omit<
   FailoverAgentOptions,
@@ -128,6 +129,6 @@ async function storeParts(
         clock,
       }),
     openStore: (address: string) =>
-      openEtcdStore(address, PORTS.storeClient, { clock, root: `outlast/${plan.name}/` }),
+      openEtcdStore(address, PORTS.storeClient, { ...planDelay(plan), clock, root: `outlast/${plan.name}/` }),
   };
 }

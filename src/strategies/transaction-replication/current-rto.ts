@@ -1,12 +1,12 @@
 // Predicts the write gap of a failover that began now. The plan's estimate assumes standbys with nothing left to replay, but a
 // standby seals and follows only after it has replayed all that it has received. Pure.
-import { leaseTimingsOf } from "../../core/failover/lease-timings.ts";
 import type { Plan, TransactionReplication } from "../../core/plan/plan.ts";
 import { sealsNeeded } from "../../failover/state-machine/quorum.ts";
 import { eligibleVoters, enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import type { ReportedEpoch } from "../../failover/status/current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "../../failover/status/site-response.ts";
 import type { CurrentRto } from "../../failover/status/workload-status.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
 
 interface SiteReplay {
   readonly site: string;
@@ -55,6 +55,6 @@ export function predictCurrentRto(
   const slowest = awaited.reduce((worst, replay) => (replay.ms > worst.ms ? replay : worst));
   if (!Number.isFinite(slowest.ms)) return { ms: null, replayMs: null, replaySite: slowest.site };
   // Replay goes on while the failure is being detected.
-  const replayMs = Math.max(0, slowest.ms - leaseTimingsOf(plan.strategy).silenceMs);
+  const replayMs = Math.max(0, slowest.ms - planLeaseTimings(plan).silenceMs);
   return { ms: Math.round(plannedMs + replayMs), replayMs, replaySite: replayMs > 0 ? slowest.site : null };
 }

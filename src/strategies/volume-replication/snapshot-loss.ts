@@ -1,8 +1,9 @@
 // Predicts the data loss (RPO) of snapshot-based volume replication, and compares the reported lag with it.
-import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { leaseWaitMs } from "../../core/failover/lease-timings.ts";
 import { longestRoundTripMs, type Plan, type VolumeReplication } from "../../core/plan/plan.ts";
 import { POSITION_AGE_MS } from "../shared/failover-notes.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
+import { planLeaseTimings } from "../../core/failover/link-timings.ts";
 
 /** The time to take a snapshot and to read and write the changes since the previous one, on an ordinary disk. */
 const TRANSFER_MS = 500;
@@ -19,7 +20,7 @@ export function worstSnapshotLossMs(plan: Plan<VolumeReplication>): number {
     everyMs +
     TRANSFER_MS +
     4 * longestRoundTripMs(plan) +
-    leaseWaitMs(leaseTimingsOf(strategy)) +
+    leaseWaitMs(planLeaseTimings(plan)) +
     POSITION_AGE_MS
   );
 }

@@ -18,6 +18,7 @@ import {
 import { startCommandProfile } from "./profiles/command.ts";
 import { type Addressing, startHttpProfile } from "./profiles/http.ts";
 import { startDirectProfile } from "./profiles/direct.ts";
+import { planDelay } from "../../core/failover/link-timings.ts";
 
 export interface ClientProfileOptions {
   readonly plan: Plan;
@@ -88,7 +89,7 @@ export const CLIENT_PROFILES = {
       if (address === null) throw new RangeError(`site ${name} has no address`);
       return { site: name, client: engineClient({ name, address }) };
     });
-    const profile = startDirectProfile(endpoints, clock);
+    const profile = startDirectProfile(endpoints, clock, planDelay(plan));
     return {
       send: profile.send,
       async [Symbol.asyncDispose]() {

@@ -26,6 +26,7 @@ import { describeThisMachine, newRunName, normaliseLocationName } from "./run-id
 import { readApplicationFile } from "../../plan/application/read-file.ts";
 import { openTargets } from "./open-targets.ts";
 import { strategyOf } from "../../strategies/table.ts";
+import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
 
 export interface ServerDrillOptions extends DrillCommandOptions {
   readonly target?: string;
@@ -118,7 +119,11 @@ export async function drillOnServers(
       phasesMs: { before: options.before * 1_000, hold: options.hold * 1_000, after: options.after * 1_000 },
       predictRecovery: await strategyOf(plan).loadPredictor(),
       queryAllSites: (querySignal) =>
-        querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal: querySignal }),
+        querySites(plan, {
+          timeoutMs: linkTimeoutMs(STATUS_TIMEOUT_MS, "request", planDelay(plan)),
+          clock,
+          signal: querySignal,
+        }),
       openConnection: (site) => openDrillAgentConnection(site, agentUrl(siteOf(plan, site)), token),
       refuseLocalSite: (site) => refuseOwnSite(plan, site),
       settings: {

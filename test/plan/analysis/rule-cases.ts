@@ -88,6 +88,7 @@ export const RULE_CASES: Readonly<Record<string, RuleCase>> = {
   "archive-bandwidth": differing("backup", "backup.bandwidth", "80Mbit/s", "81Mbit/s", {
     "workload.changeRate": "10MB/s",
   }),
+  "link-too-long": differing("intercontinental", "links.1.roundTrip", "501ms", "500ms"),
   // The log leaves 10 MB/s, which is 864 GB a day.
   "backup-overruns-schedule": differing("backup", "workload.dataSize", "865GB", "864GB", {
     "workload.changeRate": "10MB/s",

@@ -43,6 +43,7 @@ import {
   withAcknowledgementOptions,
 } from "../../options/failover.ts";
 import { outputOption } from "../../options/shared.ts";
+import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
 
 interface Options extends AgentCommandOptions, FailoverAcknowledgements {
   readonly to?: string;
@@ -149,7 +150,11 @@ async function declareLost(lost: readonly string[], options: Options, guard: Epo
 async function observeSites(options: Options) {
   const plan = (await loadOperatedPlan(options, { "--to": options.to })) as Plan<FailoverStrategy>;
   const signal = interruptSignal();
-  const responses = await querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal });
+  const responses = await querySites(plan, {
+    timeoutMs: linkTimeoutMs(STATUS_TIMEOUT_MS, "request", planDelay(plan)),
+    clock,
+    signal,
+  });
   if (signal.aborted)
     throw agentClientError(
       "INTERRUPTED",

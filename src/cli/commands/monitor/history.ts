@@ -20,6 +20,7 @@ import { querySites } from "../../../failover/client/query-sites.ts";
 import { planProofSubject } from "../../../plan/analysis/proof.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 import { noProofRecordsError } from "../../../verify/proof/load-subject.ts";
+import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
 
 interface Options extends CertificatesOption {
   readonly file: string;
@@ -39,7 +40,11 @@ async function recordFailovers(
   const subject = hasWorkload(plan) ? planProofSubject(plan) : null;
   if (!hasWorkload(plan) || subject === null) throw noProofRecordsError(file);
   const history = await fetchFailoverHistory(plan, via, signal);
-  const answers = await querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal });
+  const answers = await querySites(plan, {
+    timeoutMs: linkTimeoutMs(STATUS_TIMEOUT_MS, "request", planDelay(plan)),
+    clock,
+    signal,
+  });
   const { sites, primary } = aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill: null });
   const engineVersion = sites.find(({ site }) => site === primary)?.version ?? null;
   const circumstances = { plan, engineVersion, nowMs: Date.parse(clock.wall()) };

@@ -59,12 +59,13 @@ import { planProofSubject } from "../../../plan/analysis/proof.ts";
 import { type ProofReading, pollProofs, proofStatusOf, readProofsOf } from "../../../storage/proof/status.ts";
 import { describesOnlyTests, isRegularFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
 import { showTestStatus } from "./test-status.ts";
+import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
 
 interface Options extends CertificatesOption {
   readonly file: string;
   readonly output: StatusOutput;
   readonly watch?: boolean;
-  readonly timeout: string;
+  readonly timeout?: string;
   readonly searchTimeout?: number;
   readonly evidence?: string;
   readonly listen?: string;
@@ -73,6 +74,7 @@ interface Options extends CertificatesOption {
   readonly testsOnly?: boolean;
 }
 
+const TIMEOUT_MS = 1_000;
 const EVIDENCE_EVERY_MS = 60_000;
 const RELOADING = { clock, log: { info: printProgress, warning: printProgress } };
 
@@ -129,11 +131,12 @@ function planProofStatus({ workload }: Plan, { sites }: WorkloadStatus, reading:
 
 async function show(options: Options): Promise<void> {
   const { file, output, watch, listen } = options;
-  const timeoutMs = timeoutOf(options.timeout);
+  const givenTimeoutMs = options.timeout === undefined ? null : timeoutOf(options.timeout);
   const signal = interruptSignal();
   if (options.testsOnly === true || (await describesOnlyTests(file)))
     return await showTestStatus(options, signal);
   const plan = await loadRoutingPlan(file);
+  const timeoutMs = givenTimeoutMs ?? linkTimeoutMs(TIMEOUT_MS, "request", planDelay(plan));
   await loadTlsIdentity(plan, options, subjectOf(options), clock);
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
@@ -222,7 +225,10 @@ export function build(): Command {
     .addOption(outputOption(["text", "json", "yaml"]))
     .addOption(certificatesOption())
     .option("-w, --watch", "poll every second and print changes")
-    .option("--timeout <ms>", "report an agent as unknown if it does not respond within this time", "1000")
+    .option(
+      "--timeout <ms>",
+      "report an agent as unknown if it does not respond within this time (default: 1000, or more between distant sites)",
+    )
     .option(
       "--evidence <directory>",
       "evidence directory, for the last drill (default: $OUTLAST_EVIDENCE or ./evidence)",

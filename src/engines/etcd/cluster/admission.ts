@@ -13,6 +13,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { ETCD_PORTS, type EtcdPorts } from "../ports.ts";
 import { sameSeries, type SiteVersion, versionRefusal } from "./versions.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const REQUEST_TIMEOUT_MS = 500;
 const versionResponse = z.object({ etcdserver: z.string(), etcdcluster: z.string() });
@@ -67,7 +68,7 @@ export async function checkEtcdAdmission(
   return null;
 }
 
-export type EtcdPeer = Pick<MemberSpec["members"][number], "name" | "address">;
+export type EtcdPeer = MemberSpec["members"][number];
 
 /** Returns null if none of the members responds. */
 export async function oldestRunningVersion(
@@ -80,17 +81,17 @@ export async function oldestRunningVersion(
 }
 
 async function runningVersionAt(
-  { name, address }: EtcdPeer,
+  peer: EtcdPeer,
   signal: AbortSignal,
   ports: EtcdPorts,
 ): Promise<SiteVersion | null> {
-  const url = `${componentUrl(address, ports.client)}/version`;
-  const response = await withTimeout(REQUEST_TIMEOUT_MS, signal, (limit) =>
+  const url = `${componentUrl(peer.address, ports.client)}/version`;
+  const response = await withTimeout(linkTimeoutMs(REQUEST_TIMEOUT_MS, "request", peer), signal, (limit) =>
     requestJsonBody(url, limit),
   ).catch(
     // oxlint-disable-next-line outlast/no-discarded-error -- A member that does not answer has no running version.
     () => null,
   );
   const { success, data } = versionResponse.safeParse(response);
-  return success ? { site: name, version: data.etcdserver, clusterVersion: data.etcdcluster } : null;
+  return success ? { site: peer.name, version: data.etcdserver, clusterVersion: data.etcdcluster } : null;
 }

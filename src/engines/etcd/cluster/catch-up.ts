@@ -5,8 +5,9 @@ import type { Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberObservation, ObservedMember } from "../../contracts/engine.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
-/** Longer than a quorum read takes over the longest links. */
+/** Longer than a quorum read takes between near sites. */
 const READ_MAX_MS = 2_000;
 /** How long an observation waits for the read of a member that has yet to prove itself. */
 const FIRST_READ_WAIT_MS = 200;
@@ -19,13 +20,14 @@ export function requireCatchUp(
   member: ObservedMember & AsyncDisposable,
   read: (signal: AbortSignal) => Promise<boolean>,
   clock: Clock,
+  delay: LinkDelay = {},
 ): ObservedMember & AsyncDisposable {
   const stop = new AbortController();
   let isCaughtUp = false;
   let pendingRead: Promise<void> | null = null;
 
   async function check(): Promise<void> {
-    isCaughtUp = await withTimeout(READ_MAX_MS, stop.signal, read);
+    isCaughtUp = await withTimeout(linkTimeoutMs(READ_MAX_MS, "storeRead", delay), stop.signal, read);
     pendingRead = null;
   }
 

@@ -6,6 +6,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { MemberLocation } from "../../contracts/engine.ts";
 import type { EtcdPorts } from "../ports.ts";
 import { leaderCall, listEtcdMembers, needsLearners } from "./membership.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const CALL_TIMEOUT_MS = 1_000;
 /** etcd admits one learner at a time, so one whose site has failed again would keep all other sites out. */
@@ -19,7 +20,7 @@ export function etcdLearnerAdmission(
   let waiting: { readonly id: bigint; readonly sinceMs: number } | null = null;
   return async (member, signal) => {
     await using etcd = startEtcdClient(member.address, ports.client);
-    const callOptions = () => leaderCall(signal, CALL_TIMEOUT_MS);
+    const callOptions = () => leaderCall(signal, linkTimeoutMs(CALL_TIMEOUT_MS, "storeRead", member));
     const list = await listEtcdMembers(etcd, callOptions());
     if (list.kind !== "done") return false;
     const { members } = list.value;

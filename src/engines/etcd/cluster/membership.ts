@@ -9,10 +9,11 @@ import {
   type Member as EtcdMember,
 } from "../../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { type Clock, systemClock } from "../../../platform/runtime/clock.ts";
-import type { MemberLocation, MembershipState } from "../../contracts/engine.ts";
+import type { MemberLocation, MembershipState, MemberAddress } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { etcdPeerUrl } from "../launch.ts";
 import { ETCD_PORTS, type EtcdPorts } from "../ports.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface ListedMember {
   readonly id: bigint;
@@ -66,7 +67,10 @@ async function listThroughOthers(
   for (const other of member.members) {
     if (other.name === member.name) continue;
     await using etcd = startEtcdClient(other.address, ports.client);
-    const list = await listEtcdMembers(etcd, leaderCall(signal, STATE_TIMEOUT_MS));
+    const list = await listEtcdMembers(
+      etcd,
+      leaderCall(signal, linkTimeoutMs(STATE_TIMEOUT_MS, "session", member)),
+    );
     if (list.kind === "done") return toListedMembers(list.value.members);
     reason = `${other.name}: ${list.failure.what}`;
   }
@@ -155,7 +159,7 @@ export async function replaceEtcdMember(
     const respondingId = await respondingMemberId(lostMember.address, ports, signal);
     for (const other of others) {
       await using etcd = startEtcdClient(other.address, ports.client);
-      const options = () => leaderCall(signal, CALL_TIMEOUT_MS);
+      const options = () => leaderCall(signal, linkTimeoutMs(CALL_TIMEOUT_MS, "session", lostMember));
       const list = await listEtcdMembers(etcd, options());
       if (list.kind !== "done") {
         lastFailure = list.failure;
@@ -192,13 +196,16 @@ export async function replaceEtcdMember(
 }
 
 export async function moveEtcdLeader(
-  leader: Pick<MemberLocation, "name" | "address">,
+  leader: MemberAddress,
   to: string,
   signal: AbortSignal,
   ports: EtcdPorts = ETCD_PORTS,
 ): Promise<Outcome> {
   await using etcd = startEtcdClient(leader.address, ports.client);
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(CALL_TIMEOUT_MS)]);
+  const bounded = AbortSignal.any([
+    signal,
+    AbortSignal.timeout(linkTimeoutMs(CALL_TIMEOUT_MS, "storeRequest", leader)),
+  ]);
   const list = await etcd.call(
     Cluster.method.memberList,
     { linearizable: false },

@@ -8,6 +8,7 @@ import { Cluster, Maintenance } from "../../../platform/protocols/etcd/generated
 import type { MemberLocation } from "../../contracts/engine.ts";
 import { ETCD_PORTS, type EtcdPorts } from "../ports.ts";
 import { leaderCall, listEtcdMembers } from "./membership.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface ListedVoter {
   readonly id: bigint;
@@ -37,7 +38,7 @@ export async function becomeSoleEtcdVoter(
   signal: AbortSignal,
   ports: EtcdPorts = ETCD_PORTS,
 ): Promise<Outcome<boolean>> {
-  const callOptions = () => leaderCall(signal, CALL_TIMEOUT_MS);
+  const callOptions = () => leaderCall(signal, linkTimeoutMs(CALL_TIMEOUT_MS, "session", member));
   let lastOutcome: Outcome<boolean> = done(false);
   for (const voter of member.members.toSorted((a) => (a.name === member.name ? -1 : 1))) {
     await using etcd = startEtcdClient(voter.address, ports.client);

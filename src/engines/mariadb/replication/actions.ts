@@ -77,6 +77,7 @@ import {
   recordMariadbEpoch,
   recreateOutlastDatabase,
 } from "./primary-maintenance.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** Observations, actions and liveness commits run concurrently, and one of them may be waiting for a standby. */
 const CONNECTIONS_MAX = 5;
@@ -383,7 +384,7 @@ async function stop(context: ActionContext): Promise<Outcome<ActionProof>> {
  */
 async function hasStuckCommits(context: ActionContext, before: MariadbStatus): Promise<boolean> {
   const { clock, signal } = context;
-  const deadlineMs = clock.nowMs() + ACKNOWLEDGED_WITHIN_MS;
+  const deadlineMs = clock.nowMs() + linkTimeoutMs(ACKNOWLEDGED_WITHIN_MS, "message", context.member);
   let latest = before;
   while (!signal.aborted) {
     const hasNewAcknowledgements =

@@ -9,6 +9,7 @@ import { serverIdOf } from "../config/server-id.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import { type ActionContext, STATUS_QUERY_TIMEOUT_MS } from "./action-context.ts";
 import { gtidsAhead } from "./gtid.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** The relay log comes first, because a source that is being promoted still applies it. */
 const POSITION_QUERIES = [
@@ -22,7 +23,10 @@ export async function readSourceGtids(
   source: MemberAddress,
 ): Promise<Outcome<readonly string[]>> {
   await using connections = startMariadbAgentPool(mariadbPeerOptions(member, source), 1);
-  const deadline = AbortSignal.any([signal, AbortSignal.timeout(STATUS_QUERY_TIMEOUT_MS)]);
+  const deadline = AbortSignal.any([
+    signal,
+    AbortSignal.timeout(linkTimeoutMs(STATUS_QUERY_TIMEOUT_MS, "session", member)),
+  ]);
   const gtids: string[] = [];
   for (const [text, column] of POSITION_QUERIES) {
     const result = await connections.query({ text, readOnly: true }, deadline);

@@ -46,6 +46,7 @@ import {
 import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";
 import type { LivenessCheck } from "./liveness.ts";
 import { gtidSequenceOf } from "./gtid.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** A shutdown flushes this many dirty pages almost instantly. */
 const DIRTY_MAX = 64;
@@ -250,7 +251,7 @@ export async function markReplicatedPosition(context: ActionContext): Promise<Ou
     (view) => streamingStandbys(view).every(({ flushed }) => flushed > 0),
     member.name,
     clock,
-    AbortSignal.any([signal, AbortSignal.timeout(STATUS_QUERY_TIMEOUT_MS)]),
+    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(STATUS_QUERY_TIMEOUT_MS, "session", member))]),
   );
   if (observed.kind !== "done") return observed;
   const missing = members.filter(

@@ -9,6 +9,7 @@ import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-p
 import type { MariadbPool } from "../connection/pool.ts";
 import type { ActionContext } from "./action-context.ts";
 import { AUTOMATIC_PRIVILEGES } from "./inherited-grants.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** The privileges of each routine and account, which are quoted and form a JSON array. */
 type RoutineGrants = ReadonlyMap<string, readonly string[]>;
@@ -104,7 +105,10 @@ export function startRoutinePrivilegeRepair(): RoutinePrivilegeRepair {
     site: MemberAddress,
     version: string,
   ): Promise<Outcome<string[]>> {
-    const deadline = AbortSignal.any([context.signal, AbortSignal.timeout(STANDBY_MAX_MS)]);
+    const deadline = AbortSignal.any([
+      context.signal,
+      AbortSignal.timeout(linkTimeoutMs(STANDBY_MAX_MS, "session", site)),
+    ]);
     await using standby = startMariadbAgentPool(
       mariadbPeerOptions(context.member, site),
       1,

@@ -11,6 +11,7 @@ import { semiSyncStandbysOf, type MariadbStatus, binlogStreamsOf } from "../stat
 import { requireCredentials } from "../config/managed-files.ts";
 import { type ActionContext, currentProof, primaryStatus, waitForStatus } from "./action-context.ts";
 import { standbyAccountOf, accountStatements, managedAccounts } from "../config/settings.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export const describeSemiSync = ({ count, members }: SyncStandbyConfig): string =>
   count === 0 ? "no standby (asynchronous replication)" : `any one of ${members.join(", ")}`;
@@ -138,7 +139,12 @@ async function waitUntilSynchronous(context: ActionContext, members: readonly st
     const streams = status.kind === "done" ? binlogStreamsOf(status.value) : [];
     return members.every((name) => streams.some((stream) => stream.name === name && stream.acknowledges));
   };
-  await waitUntil(areSynchronous, { clock, intervalMs: POLL_MS, timeoutMs: RECONNECT_WITHIN_MS, signal });
+  await waitUntil(areSynchronous, {
+    clock,
+    intervalMs: POLL_MS,
+    timeoutMs: linkTimeoutMs(RECONNECT_WITHIN_MS, "session", context.member),
+    signal,
+  });
 }
 
 const RECONNECT_WITHIN_MS = 2_000;

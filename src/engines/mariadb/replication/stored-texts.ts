@@ -8,6 +8,7 @@ import type { MariadbPool } from "../connection/pool.ts";
 import { STORED_TEXTS_SQL, storeTextStatements } from "../schema.ts";
 import { isMissingObjectError } from "../status/member.ts";
 import type { ActionContext } from "./action-context.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export type StoredTexts = ReadonlyMap<string, string>;
 
@@ -33,7 +34,9 @@ export async function readPeerTexts(
   signal: AbortSignal,
 ): Promise<Outcome<StoredTexts>> {
   await using connections = startMariadbAgentPool(mariadbPeerOptions(member, peer), 1);
-  return await withTimeout(limitMs, signal, (deadline) => readStoredTexts(connections, deadline));
+  return await withTimeout(linkTimeoutMs(limitMs, "session", member), signal, (deadline) =>
+    readStoredTexts(connections, deadline),
+  );
 }
 
 export async function storeText(

@@ -18,6 +18,7 @@ import { startBinlogSync } from "./binlog-sync.ts";
 import { binlogResetFrom, isReplicationSwitchedOff, REPLICATION_SWITCHED_OFF } from "./problems.ts";
 import type { StandbyProgress } from "./standby-progress.ts";
 import { binlogStreamsOf, mariadbObservation, type MariadbStatus, queryMariadbStatus } from "./member.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const OBSERVE_TIMEOUT_MS = 500;
 /** The agent itself stops replication for a moment when it changes the source or promotes. */
@@ -26,7 +27,13 @@ const SWITCHED_OFF_GRACE_MS = 3_000;
 export function attachMariadb(
   member: Pick<
     MemberSpec,
-    "name" | "address" | "listenAddress" | "members" | "passwordFile" | "hasUserDatabases"
+    | "name"
+    | "address"
+    | "listenAddress"
+    | "members"
+    | "passwordFile"
+    | "hasUserDatabases"
+    | "excessRoundTripMs"
   >,
   clock: Clock,
   progress: StandbyProgress,
@@ -50,6 +57,11 @@ export function attachMariadb(
       mayCommitAlone(view) ? binlogSync.syncedUpTo({ timeline: view.timeline, position: view.flushed }) : 0,
       ...view.standbys.map(({ flushed }) => Math.min(flushed, view.flushed)),
     );
+  const observeTimeoutMs = linkTimeoutMs(
+    OBSERVE_TIMEOUT_MS,
+    "session",
+    member.listenAddress === undefined ? member : {},
+  );
   return {
     /** Takes a position that this primary had before its agent restarted. */
     rememberPosition(position) {
@@ -58,7 +70,7 @@ export function attachMariadb(
     async observe(signal): Promise<Reading<MemberObservation>> {
       const sinceMs = clock.nowMs();
       const earlier = highest; // observations can overlap
-      const result = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (deadline) =>
+      const result = await withTimeout(observeTimeoutMs, signal, (deadline) =>
         queryMariadbStatus(connections, deadline),
       );
       if (result.kind === "unknown") return { ...result, sinceMs };

@@ -12,6 +12,7 @@ import {
   positionsSchema,
   replicatedPositionOf,
 } from "./replica-position.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface BinlogStream {
   readonly name: string;
@@ -57,7 +58,7 @@ interface TrackedStandby {
 }
 
 export function startStandbyProgress(
-  primary: Pick<MemberSpec, "members" | "replicationPort" | "passwordFile">,
+  primary: Pick<MemberSpec, "members" | "replicationPort" | "passwordFile" | "excessRoundTripMs">,
   clock: Clock,
 ): StandbyProgress {
   const standbys = new Map<string, TrackedStandby>();
@@ -73,7 +74,10 @@ export function startStandbyProgress(
   async function queryPositions({
     connections,
   }: TrackedStandby): Promise<{ flushed: number; replayed: number } | null> {
-    const bounded = AbortSignal.any([closing.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
+    const bounded = AbortSignal.any([
+      closing.signal,
+      AbortSignal.timeout(linkTimeoutMs(QUERY_TIMEOUT_MS, "session", primary)),
+    ]);
     const positionRows = await connections.query({ text: POSITIONS, readOnly: true }, bounded);
     if (positionRows.kind !== "done") return null;
     const replicaStatus = await connections.query({ text: "SHOW SLAVE STATUS", readOnly: true }, bounded);
@@ -128,7 +132,9 @@ export function startStandbyProgress(
         positionsByName.set(name, {
           flushed: standby.flushed,
           replayed: standby.replayed,
-          inContact: standby.silentSinceMs === null || clock.nowMs() - standby.silentSinceMs < CONTACT_MS,
+          inContact:
+            standby.silentSinceMs === null ||
+            clock.nowMs() - standby.silentSinceMs < linkTimeoutMs(CONTACT_MS, "session", primary),
         });
       }
       return positionsByName;

@@ -10,6 +10,7 @@ import { AGENT_ROLE, LEDGER_DATABASE, LEDGER_ROLE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { POSTGRESQL_PORTS } from "../ports.ts";
 import { DRAINING_SETTING } from "../schema.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface ReplicationSettings {
   /** Null if the member has no replication source. */
@@ -41,11 +42,15 @@ const agentParameters = (
 ];
 
 /** The parameters with which members connect to each other. */
-type PeerAccess = Pick<MemberSpec, "replicationPort" | "passwordFile">;
+type PeerAccess = Pick<MemberSpec, "replicationPort" | "passwordFile" | "excessRoundTripMs">;
 
 /** Returns this member's primary_conninfo. The source identifies the member by `name`. */
 const primaryConninfo = (name: string, source: string, peerAccess: PeerAccess): string =>
-  [...agentParameters(source, peerAccess), `application_name=${name}`, "connect_timeout=2"].join(" ");
+  [
+    ...agentParameters(source, peerAccess),
+    `application_name=${name}`,
+    `connect_timeout=${Math.ceil(linkTimeoutMs(2_000, "session", peerAccess) / 1_000)}`,
+  ].join(" ");
 
 /** A clone or rewind cannot resume, so it must outlast a brief network outage. The agent cancels it after a failover. */
 export const TRANSFER_SILENCE_MAX_MS = 60_000;

@@ -32,8 +32,10 @@ export const postgresqlPeerOptions = (
     members,
     replicationPort,
     passwordFile,
-  }: Pick<MemberSpec, "members" | "replicationPort" | "passwordFile">,
+    excessRoundTripMs,
+  }: Pick<MemberSpec, "members" | "replicationPort" | "passwordFile" | "excessRoundTripMs">,
 ) => ({
+  excessRoundTripMs,
   ...source,
   members,
   ...(replicationPort === undefined ? {} : { replicationPort }),

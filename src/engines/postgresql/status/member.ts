@@ -29,6 +29,7 @@ import { watchSiteSettings } from "../config/site-settings.ts";
 import { parseStandbyNames } from "../config/managed-settings.ts";
 import type { PostgresqlPool } from "../connection/pool.ts";
 import { startBackgroundQuery } from "./background-query.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const OBSERVE_TIMEOUT_MS = 500;
 /** How often to check for overridden settings. Each check makes the server read its settings files. */
@@ -201,8 +202,9 @@ export async function queryStatus<T>(
   query: Parameters<PostgresqlPool["query"]>[0],
   schema: z.ZodType<T>,
   signal: AbortSignal,
+  timeoutMs = OBSERVE_TIMEOUT_MS,
 ): Promise<{ readonly data: T } | { readonly reason: string }> {
-  const rows = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (timeoutSignal) =>
+  const rows = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
     connections.query(query, timeoutSignal),
   );
   if (rows.kind !== "done") return { reason: rows.failure.what };
@@ -215,13 +217,24 @@ export async function queryStatus<T>(
 export function attachPostgresql(
   member: Pick<
     MemberSpec,
-    "name" | "address" | "listenAddress" | "replicationPort" | "members" | "hasUserDatabases"
+    | "name"
+    | "address"
+    | "listenAddress"
+    | "replicationPort"
+    | "members"
+    | "hasUserDatabases"
+    | "excessRoundTripMs"
   > &
     Partial<Pick<MemberSpec, "memberDirectory">>,
   clock: Clock,
   connections: PostgresqlAgentPool = startAgentRolePool(member),
 ): ObservedMember & AsyncDisposable {
   let overrides: { readonly settings: readonly string[]; readonly atMs: number } | null = null;
+  const timeoutMs = linkTimeoutMs(
+    OBSERVE_TIMEOUT_MS,
+    "session",
+    member.listenAddress === undefined ? member : {},
+  );
   const collationMismatches = watchCollations(connections, clock);
   const settingsOf = member.hasUserDatabases === true ? watchSiteSettings(connections, clock) : () => null;
   return {
@@ -229,14 +242,14 @@ export function attachPostgresql(
       const sinceMs = clock.nowMs();
       const checksOverrides = overrides === null || sinceMs - overrides.atMs >= ALTERED_EVERY_MS;
       const query = checksOverrides ? OBSERVE_WITH_OVERRIDES : OBSERVE;
-      const seen = await queryStatus(connections, query, statusRow, signal);
+      const seen = await queryStatus(connections, query, statusRow, signal, timeoutMs);
       if ("reason" in seen) return { kind: "unknown", reason: seen.reason, sinceMs };
       if (seen.data.altered !== null)
         overrides = {
           settings: await unexpectedOverrides(seen.data.altered, member.memberDirectory),
           atMs: sinceMs,
         };
-      const epochs = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (timeoutSignal) =>
+      const epochs = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
         readRecordedEpochs(seen.data, connections, timeoutSignal),
       );
       if (epochs.kind !== "done") return { kind: "unknown", reason: epochs.failure.what, sinceMs };

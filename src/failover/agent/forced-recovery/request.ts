@@ -28,6 +28,7 @@ import {
   STORE_DOWN_MS,
 } from "./refusal.ts";
 import { forcedRecoveryEntries } from "./seed.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface ForcedRecoveryOptions
   extends Pick<
@@ -51,7 +52,9 @@ const siteFactsOf = ({ site, member, recovery }: AgentStatus): SiteFacts | "unre
 async function probeSite(peer: PeerAgent, signal: AbortSignal): Promise<SiteFacts | "silent" | "unreadable"> {
   const [status, ...openPorts] = await Promise.all([
     fetchPeerStatus(peer, signal, PEER_TIMEOUT_MS),
-    ...[PORTS.agent, PORTS.storePeer].map((port) => acceptsConnections(peer.address, port, PEER_TIMEOUT_MS)),
+    ...[PORTS.agent, PORTS.storePeer].map((port) =>
+      acceptsConnections(peer.address, port, linkTimeoutMs(PEER_TIMEOUT_MS, "message", peer)),
+    ),
   ]);
   if (typeof status !== "string") return siteFactsOf(status);
   return openPorts.includes(true) ? "unreadable" : "silent";

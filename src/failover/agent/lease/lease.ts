@@ -71,6 +71,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     site,
     plan,
     rpoObjectiveMs,
+    excessRoundTripMs: timings.excessRoundTripMs,
     leaseMs: leaseWaitMs(timings) + PUBLISH_DELAY_MS,
     logPublisher,
     isDegraded: () => decisions.state().view?.opened?.value.degraded === true,

@@ -27,6 +27,7 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseClusterView, STATE_PREFIX } from "../store/state-records.ts";
 import { allowedLossMs, type LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface LossMonitorOptions {
   readonly site: string;
@@ -70,7 +71,11 @@ const SEALS_MISSING_MS = 5_000;
 export function isWithoutPrimary(state: FailoverState, sealingForMs: number, nowMs: number): boolean {
   const { view, leaseSighting, holder, settings, distrustReason, storeReadAtMs } = state;
   if (view?.epoch == null || view.opened === null || distrustReason !== null) return false;
-  if (storeReadAtMs === null || nowMs - storeReadAtMs > FRESH_MS) return false;
+  if (
+    storeReadAtMs === null ||
+    nowMs - storeReadAtMs > linkTimeoutMs(FRESH_MS, "storeRead", settings.timings)
+  )
+    return false;
   const epochRecord = view.epoch.value;
   const synchronousSet = view.opened.value;
   if (epochRecord.phase === "named") return false;
@@ -82,7 +87,10 @@ export function isWithoutPrimary(state: FailoverState, sealingForMs: number, now
       currentSeals(view),
       settings.candidateSites,
     );
-    return choice.kind === "wait" && sealingForMs >= SEALS_MISSING_MS;
+    return (
+      choice.kind === "wait" &&
+      sealingForMs >= linkTimeoutMs(SEALS_MISSING_MS, "storeRequest", settings.timings)
+    );
   }
   if (holder.kind !== "none" || leaseSighting === null || view.lease?.value.releasedTo !== null) return false;
   // The state machine handles a synchronous primary's silence at once. Operators are alerted only if that fails.
@@ -144,9 +152,11 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     };
     const peerLogs = await Promise.all(
       peers.map(async (peer): Promise<ReportedLog[]> => {
-        const timeoutSignal =
-          peer.name === lastPrimary ? AbortSignal.any([signal, AbortSignal.timeout(SILENT_MAX_MS)]) : signal;
-        const status = await fetchPeerStatus(peer, timeoutSignal);
+        const status = await fetchPeerStatus(
+          peer,
+          signal,
+          peer.name === lastPrimary ? SILENT_MAX_MS : undefined,
+        );
         const peerRecovery = typeof status === "string" ? undefined : status.recovery;
         // A site that distrusts the store does not seal, so its log does not count.
         if (peerRecovery === undefined || peerRecovery.distrust !== null || peerRecovery.role === "witness")
@@ -178,7 +188,10 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
   async function assess(): Promise<LossAssessment | null> {
     const reportedLogs = await collectLogs();
     // The read has its own time, because a silent standby uses up all of that for the logs.
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(READ_MAX_MS)]);
+    const timeoutSignal = AbortSignal.any([
+      signal,
+      AbortSignal.timeout(linkTimeoutMs(READ_MAX_MS, "storeRead", plan.timings)),
+    ]);
     const keys = [...["lease", "epoch", "opened"].map((name) => STATE_PREFIX + name), LOG_POSITIONS_KEY];
     const readOutcome = await storeClient.readKeys({ keys }, timeoutSignal);
     if (readOutcome.kind !== "done") return null;

@@ -3,6 +3,7 @@
 // Such a voter looks stalled. Removing it locks that account again, so a standby that is slow to reconnect would be added and
 // removed forever. It gets more time from its second admission on, which a standby that has really failed never reaches.
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** Standby → until when it remains a voter without streaming. */
 export type ReconnectDeadlines = ReadonlyMap<string, number>;
@@ -13,10 +14,17 @@ export const recordAdmissions = (
   deadlines: ReconnectDeadlines,
   admitted: readonly string[],
   nowMs: number,
+  delay: LinkDelay = {},
 ): ReconnectDeadlines =>
   new Map([
     ...deadlines,
-    ...admitted.map((site) => [site, nowMs + (deadlines.has(site) ? RECONNECT_MAX_MS : 0)] as const),
+    ...admitted.map(
+      (site) =>
+        [
+          site,
+          nowMs + linkTimeoutMs(deadlines.has(site) ? RECONNECT_MAX_MS : 0, "readmission", delay),
+        ] as const,
+    ),
   ]);
 
 export const acknowledgesCommits = ({ standbys }: Pick<ReplicationView, "standbys">, site: string): boolean =>

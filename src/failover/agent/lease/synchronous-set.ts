@@ -32,6 +32,7 @@ import {
 } from "./synchronous-set-decision.ts";
 import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
 import { STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface SynchronousSetOptions {
   readonly plan: FailoverPlan;
@@ -86,7 +87,8 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
   let servedEpoch: { readonly epoch: number; readonly sinceMs: number } | null = null;
   let bypassedCommits: BypassedCommits | null = null;
   let unprotectedWrites: UnprotectedWrites | null = null;
-  const actionTimeout = () => AbortSignal.any([signal, AbortSignal.timeout(ACTION_TIMEOUT_MS)]);
+  const actionTimeout = () =>
+    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
 
   async function reconcile(): Promise<void> {
     const { view: storeView, member: memberReport, site } = decisions.state();
@@ -215,7 +217,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       const previousMembers = replication.acknowledgement?.members ?? [];
       const added = members.filter((name) => !previousMembers.includes(name));
       if (options.discardsUnappliedLog === true)
-        reconnectDeadlines = recordAdmissions(reconnectDeadlines, added, decidedAtMs);
+        reconnectDeadlines = recordAdmissions(reconnectDeadlines, added, decidedAtMs, storeClient);
       const resetProgress = { flushed: -1, sinceMs: clock.nowMs() };
       progress = { ...progress, ...Object.fromEntries(added.map((name) => [name, resetProgress])) };
       log.info(

@@ -9,8 +9,9 @@ import { type WriteThrottle, decideWriteThrottle } from "../../state-machine/dat
 import type { DataMember } from "../member/data-member.ts";
 import type { LogPublisher } from "./log-publisher.ts";
 import type { FailoverPlan } from "../loop/options.ts";
+import { type LinkDelay } from "../../../core/failover/link-timings.ts";
 
-export interface WriteGateOptions {
+export interface WriteGateOptions extends LinkDelay {
   readonly site: string;
   readonly plan: Pick<FailoverPlan, "candidates" | "whenBehind">;
   readonly rpoObjectiveMs: number;
@@ -64,6 +65,7 @@ export function startWriteGate(options: WriteGateOptions): WriteGate {
             rpoObjectiveMs,
             leaseDurationMs,
             previousThrottle: throttle,
+            excessRoundTripMs: options.excessRoundTripMs,
           });
     if (next !== throttle) {
       throttle = next;

@@ -6,6 +6,7 @@ import { withLeaseExtended } from "../lease/lease-extension.ts";
 import type { MemberActions } from "../member/actions.ts";
 import { stateSwap } from "../store/state-records.ts";
 import type { AgentContext } from "./site-resources.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface DispatcherOptions
   extends Pick<AgentContext, "member" | "storeClient" | "authors" | "decisions" | "clock" | "signal"> {
@@ -31,7 +32,10 @@ export function actionDispatcher(
   }
 
   async function swap(proposedSwap: Extract<FailoverAction, { do: "swap" }>["swap"]): Promise<void> {
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(SWAP_TIMEOUT_MS)]);
+    const timeoutSignal = AbortSignal.any([
+      signal,
+      AbortSignal.timeout(linkTimeoutMs(SWAP_TIMEOUT_MS, "storeRequest", storeClient)),
+    ]);
     const swapOutcome = await storeClient.swap(
       authors.swaps,
       String(proposedSwap.nonce),

@@ -1,5 +1,4 @@
 // Defines the failover agent's options, and extracts the parts of the plan that it needs.
-import { leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
 import type { LeaseTimings } from "../../../core/failover/epoch-records.ts";
 import { join } from "node:path";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
@@ -32,6 +31,7 @@ import type { ConsensusStore } from "../../store/contract.ts";
 import type { AgentDrillOptions } from "../api/drills.ts";
 import type { WalArchiveFetcher } from "../standby/rejoin.ts";
 import type { FailoverPolicy } from "./policy.ts";
+import { delayBetween, planDelay, planLeaseTimings } from "../../../core/failover/link-timings.ts";
 
 export interface FenceTarget {
   readonly workload: string;
@@ -104,7 +104,10 @@ export interface FailoverPlan {
 
 /** Returns all sites of the plan, each of which runs a store member. Throws OutlastError (exit 2). */
 export function storeVotersOf({ plan, site }: { readonly plan: Plan; readonly site: string }) {
-  const voters = addressedSites(plan.sites);
+  const voters: Member[] = addressedSites(plan.sites).map((voter) => ({
+    ...voter,
+    ...delayBetween(plan, site, voter.name),
+  }));
   const self = voters.find(({ name }) => name === site);
   if (self === undefined)
     throw definiteError(
@@ -127,7 +130,7 @@ export function failoverPlanOf({ plan, site, policy }: FailoverAgentOptions): Fa
   const { self, voters } = storeVotersOf({ plan, site });
   const members = dataMembersOf(plan, site);
   const { candidates, acknowledgements, trigger, whenReplicaLost = "block", whenBehind = null } = strategy;
-  const timings = leaseTimingsOf(strategy);
+  const timings = planLeaseTimings(plan);
   return {
     self,
     members,
@@ -183,6 +186,7 @@ export function dataMemberSpec(
   const { applyDelayMs } = siteOf(options.plan, options.site);
   const member: MemberSpec = {
     ...plan.self,
+    ...planDelay(options.plan),
     ...(applyDelayMs === undefined ? {} : { applyDelayMs }),
     memberDirectory: dataDirectory,
     members: plan.members,

@@ -10,12 +10,13 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { DataState } from "../member/consensus-decision.ts";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const TIMEOUT_MS = 1_000;
 /** The timeout for the members of a distributed workload, whose queries no failover waits for. */
 export const PEER_LONG_TIMEOUT_MS = 2_000;
 
-export interface PeerAgent {
+export interface PeerAgent extends LinkDelay {
   readonly name: string;
   readonly address: string;
 }
@@ -32,7 +33,9 @@ export async function fetchPeerStatus(
   try {
     const url = `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.status.path}`;
     const status = agentStatusSchema.parse(
-      await withTimeout(timeoutMs, signal, (timeoutSignal) => requestJsonBody(url, timeoutSignal)),
+      await withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
+        requestJsonBody(url, timeoutSignal),
+      ),
     );
     return status.site === peer.name ? status : `the agent at that address belongs to site ${status.site}`;
   } catch (cause) {
@@ -66,7 +69,7 @@ export async function announceRestart(
 ): Promise<void> {
   await Promise.allSettled(
     peers.map((peer) =>
-      withTimeout(timeoutMs, signal, (timeoutSignal) =>
+      withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
         requestJsonBody(
           `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.peerRestarted.path}`,
           timeoutSignal,

@@ -116,7 +116,13 @@ function deduplicationKey(action: MemberAction): string {
 
 export function startMemberActions(options: MemberActionsOptions): MemberActions {
   const { member, metadataFile, fence, spec, clock, log, signal } = options;
-  const requests = memberRequests({ site: spec.name, member, clock, signal });
+  const requests = memberRequests({
+    site: spec.name,
+    excessRoundTripMs: spec.excessRoundTripMs,
+    member,
+    clock,
+    signal,
+  });
   /** A seal has begun, possibly in an earlier agent process, and not finished, so the receiver may still be running. */
   let isSealing = metadataFile.current().following === null;
   let isChangingSyncSet = false;

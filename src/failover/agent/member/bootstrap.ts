@@ -22,6 +22,7 @@ import {
 } from "./bootstrap-decision.ts";
 import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
 import { STORE_FORMAT_ENTRY, STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface BootstrapOptions {
   readonly site: string;
@@ -138,7 +139,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
           ...serialiseStateWrites(firstEpochRecords(site, options.acknowledgements, options.timings)),
         ],
       },
-      AbortSignal.any([signal, AbortSignal.timeout(SWAP_MAX_MS)]),
+      AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient))]),
     );
     log.info(`initialising the workload in the consensus store: ${SWAP_OUTCOMES[swapOutcome.kind]}`);
   }

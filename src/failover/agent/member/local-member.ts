@@ -57,6 +57,7 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
       const { view } = decisions.state();
       return { isUnprotected: areCommitsUnprotected(plan, view), voters: expectedVoters(plan, site, view) };
     },
+    plan.timings,
   );
   const discardsLog = requireReplication(engine).discardsUnappliedLog === true;
   const trackLog = discardsLog ? trackLogIntegrity : trackDurableLog;

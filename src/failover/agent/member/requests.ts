@@ -10,8 +10,9 @@ import type {
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { DataMember } from "./data-member.ts";
 import { isReplaySettled } from "./report.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
-export interface MemberRequestsOptions {
+export interface MemberRequestsOptions extends LinkDelay {
   readonly site: string;
   readonly member: DataMember;
   readonly clock: Clock;
@@ -51,7 +52,10 @@ export const REPLAY_TIMEOUT_MS = 60_000;
 export const DEMOTE_GRACE_MS = 3_000;
 const REPLAY_POLL_MS = 10;
 
-export function memberRequests({ site, member, clock, signal }: MemberRequestsOptions): MemberRequests {
+export function memberRequests(options: MemberRequestsOptions): MemberRequests {
+  const { site, member, clock, signal } = options;
+  const timeoutOf = (action: ReplicationAction): number =>
+    linkTimeoutMs(REQUEST_TIMEOUT_MS, action.kind === "follow" ? "follow" : "session", options);
   const timeoutSignal = (timeoutMs: number) => AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
   const notYet = (what: string): never => {
     const remedy = "none: the agent retries automatically";
@@ -61,9 +65,9 @@ export function memberRequests({ site, member, clock, signal }: MemberRequestsOp
   const requests: MemberRequests = {
     timeoutSignal,
     notYet,
-    perform: async (action, timeoutMs = REQUEST_TIMEOUT_MS, cancel = signal) =>
+    perform: async (action, timeoutMs = timeoutOf(action), cancel = signal) =>
       orThrow(await member.perform(action, AbortSignal.any([timeoutSignal(timeoutMs), cancel]))),
-    async performUnless(refusals, action, timeoutMs = REQUEST_TIMEOUT_MS, cancel = signal) {
+    async performUnless(refusals, action, timeoutMs = timeoutOf(action), cancel = signal) {
       const outcome = await member.perform(action, AbortSignal.any([timeoutSignal(timeoutMs), cancel]));
       if (outcome.kind !== "failed") return orThrow(outcome);
       const { code, what } = outcome.failure;

@@ -12,10 +12,11 @@ import {
 } from "../../../platform/protocols/http/client.ts";
 import { componentUrl, hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export type LogIn = NonNullable<EngineChecks["standbys"]>["logIn"];
 
-export interface PeerCheckTarget {
+export interface PeerCheckTarget extends LinkDelay {
   readonly name: string;
   readonly address: string;
   /** Absent if the peer runs no engine that this site would follow. */
@@ -76,7 +77,11 @@ export function newPeerCheck(
   let failures = 0;
   return async (signal) => {
     // Every fourth attempt has the full time again, or a slow link would never pass.
-    const timeoutMs = failures % 4 === 0 ? STORE_TIMEOUT_MS : STORE_RETRY_TIMEOUT_MS;
+    const timeoutMs = linkTimeoutMs(
+      failures % 4 === 0 ? STORE_TIMEOUT_MS : STORE_RETRY_TIMEOUT_MS,
+      "request",
+      peer,
+    );
     const reason = await withTimeout(timeoutMs, signal, (timeoutSignal) => probeStore(peer, timeoutSignal));
     failures = reason === null ? 0 : failures + 1;
     if (reason !== null) return [await unreachable(ownAddress, peer, "store", PORTS.storePeer, reason)];

@@ -13,7 +13,8 @@ import { diskProblems } from "./disks.ts";
 import { newEngineCheck } from "./engine-check.ts";
 import { type LogIn, newPeerCheck } from "./peers.ts";
 import { newBinaryCheck } from "./binaries.ts";
-import { type ReadinessCheck, recurringCheck } from "./recurring-check.ts";
+import { type ReadinessCheck, recurringCheck, CHECK_TIMEOUT_MS } from "./recurring-check.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface ReadinessChecksOptions extends AgentContext {
   readonly options: Pick<
@@ -132,6 +133,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     ...peers.map((peer) => ({
       name: `site ${peer.name}`,
       run: newPeerCheck(peer, plan.self.address),
+      timeoutMs: linkTimeoutMs(CHECK_TIMEOUT_MS, "session", peer),
       subject: () => String(passwordRevision),
     })),
     ...(engineCheck === null

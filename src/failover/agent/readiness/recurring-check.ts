@@ -22,8 +22,8 @@ export interface RecurringCheck {
   run(): Promise<void>;
 }
 
-/** intervalMs + 2 * TIMEOUT_MS + TICK_MS < 10 s: a problem that shows as a timeout is in the status by then. */
-const TIMEOUT_MS = 3_000;
+/** intervalMs + 2 * CHECK_TIMEOUT_MS + TICK_MS < 10 s: a problem that shows as a timeout is in the status by then. */
+export const CHECK_TIMEOUT_MS = 3_000;
 const TICK_MS = 300;
 /** A persistent problem is checked less often, because the check may be a failing login that PostgreSQL logs. */
 const QUICK_RETRIES = 10;
@@ -48,7 +48,7 @@ export function recurringCheck(
 
   /** Returns how long to wait before the next run. */
   async function runOnce(subject: string): Promise<number> {
-    const results = await withTimeout(check.timeoutMs ?? TIMEOUT_MS, signal, check.run).catch(
+    const results = await withTimeout(check.timeoutMs ?? CHECK_TIMEOUT_MS, signal, check.run).catch(
       failureProblems,
     );
     if (signal.aborted) return 0;

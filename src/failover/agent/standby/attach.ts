@@ -33,6 +33,7 @@ import { keptData, type KeptDataOptions } from "./kept-data.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface StandbyAttacherOptions extends KeptDataOptions {
   readonly requests: MemberRequests;
@@ -90,14 +91,14 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   async function observeSource(source: Source): Promise<ReplicationView> {
     const { listenAddress: _own, ...shared } = spec;
     await using connection = engine.attach({ ...shared, ...source });
+    const timeoutMs = linkTimeoutMs(REQUEST_TIMEOUT_MS, "session", spec);
     const startedAtMs = clock.nowMs();
-    let reading = await connection.observe(requests.timeoutSignal(REQUEST_TIMEOUT_MS));
+    let reading = await connection.observe(requests.timeoutSignal(timeoutMs));
     // On a busy machine, a new connection's first response can exceed the observation timeout. A refusal is immediate.
-    const isSlow = () =>
-      clock.nowMs() - startedAtMs >= SLOW_MS && clock.nowMs() - startedAtMs < REQUEST_TIMEOUT_MS;
+    const isSlow = () => clock.nowMs() - startedAtMs >= SLOW_MS && clock.nowMs() - startedAtMs < timeoutMs;
     while (reading.kind === "unknown" && isSlow() && !options.isSuperseded() && !signal.aborted) {
       await clock.sleep(RETRY_MS, signal);
-      reading = await connection.observe(requests.timeoutSignal(REQUEST_TIMEOUT_MS));
+      reading = await connection.observe(requests.timeoutSignal(timeoutMs));
     }
     if (reading.kind === "unknown")
       return requests.notYet(`the primary ${source.name} does not answer: ${reading.reason}`);

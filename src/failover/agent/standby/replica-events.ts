@@ -8,6 +8,7 @@ import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
 import { eligibleVoters } from "../../state-machine/regions.ts";
 import { hasPlannedVoters, type PlannedQuorum } from "../lease/synchronous-set-decision.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 /** The minimum time between samples: longer than a round trip to any standby, but short enough to seem immediate. */
 const SAMPLE_INTERVAL_MS = 200;
@@ -54,6 +55,7 @@ export function replicaChangeLogger(
   standbySites: readonly string[],
   log: Pick<Log, "emit">,
   protectionNow: () => { readonly isUnprotected: boolean; readonly voters: readonly string[] },
+  delay: LinkDelay = {},
 ): (reading: Reading<MemberObservation>) => void {
   let lastSample: { readonly replication: ReplicationView; readonly atMs: number } | null = null;
   let lastKey = "";
@@ -68,7 +70,7 @@ export function replicaChangeLogger(
     if (
       lastSample !== null &&
       lastSample.replication.timeline === replication.timeline &&
-      reading.atMs - lastSample.atMs < SAMPLE_INTERVAL_MS
+      reading.atMs - lastSample.atMs < linkTimeoutMs(SAMPLE_INTERVAL_MS, "request", delay)
     )
       return;
     const previousSample = lastSample;

@@ -8,6 +8,7 @@ import type { FailoverAgentOptions, FailoverPlan } from "../loop/options.ts";
 import { startStoreClient, type StoreClient } from "./client.ts";
 import { startStoreMember, type StoreMember, storeDirectory } from "./local-member.ts";
 import { seedStore, abandonStore, type StoreReplacement } from "./replacement.ts";
+import { planDelay } from "../../../core/failover/link-timings.ts";
 
 export interface StoreAccessOptions
   extends Pick<FailoverPlan, "self" | "voters">,
@@ -83,6 +84,7 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
       memberClients: [self, ...peers].map(({ address }) => options.openStore(address)),
       authors,
       retryMs,
+      ...planDelay(options.plan),
       ...(soleVoter === null ? generationGuards : twoSiteGuards),
       clock,
     }),

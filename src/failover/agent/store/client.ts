@@ -13,8 +13,9 @@ import {
 } from "../../store/contract.ts";
 import { settleSwap } from "../../store/settle.ts";
 import { STATE_PREFIX, type StateSwap } from "./state-records.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
-export interface StoreClientOptions {
+export interface StoreClientOptions extends LinkDelay {
   readonly memberClients: readonly ConsensusStore[];
   /** Whether the member with this index may be used now. The default is all of them, and the first always must be. */
   readonly mayUse?: (memberIndex: number) => boolean;
@@ -42,7 +43,13 @@ export const SWAP_OUTCOMES = {
   unknown: "outcome unknown",
 } as const satisfies Record<SwapOutcome["kind"], string>;
 
-export interface StoreClient extends AsyncDisposable {
+/** The answer to a request whose swap has an unknown outcome. */
+export const WRITE_UNCONFIRMED = {
+  refused: "the request was sent to the consensus store, which has not confirmed it",
+  isOutcomeUnknown: true,
+} as const;
+
+export interface StoreClient extends AsyncDisposable, LinkDelay {
   /** Reads all of the workload's state, linearizably. */
   read(signal: AbortSignal): Promise<Outcome<StoreView>>;
   readKeys(
@@ -69,6 +76,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
   const { authors, retryMs, isSingleVoter = false, forbiddenKey, clock } = options;
   const usableClients = () => options.memberClients.filter((_, index) => options.mayUse?.(index) !== false);
   const guard = forbiddenKey === undefined ? [] : [{ key: forbiddenKey, revision: 0 }];
+  const swapMaxMs = linkTimeoutMs(SWAP_MAX_MS, "storeWrite", options);
   const cellRevisions = new Map<string, number>();
   const recordCell = (author: string, cell: Pick<AuthorCell, "revision"> | null) =>
     void cellRevisions.set(author, Math.max(cellRevisions.get(author) ?? 0, cell?.revision ?? 0));
@@ -166,6 +174,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
   }
 
   return {
+    excessRoundTripMs: options.excessRoundTripMs,
     read: (signal) => readKeys({ prefixes: [STATE_PREFIX] }, signal),
     readKeys,
     async attempt(author, token, swap, memberIndex, signal) {
@@ -175,7 +184,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
     },
     async swap(author, token, swap, signal) {
       for (const store of usableClients()) {
-        const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(SWAP_MAX_MS)]);
+        const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(swapMaxMs)]);
         const { outcome, cellRevision, swapped } = await send(store, author, token, swap, timeoutSignal);
         if (swapped !== undefined) return swapped;
         if (outcome.kind === "failed") continue; // definitely not applied: try the next member
@@ -183,11 +192,13 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
         while (!signal.aborted) {
           tries += 1;
           const uncertainSwap = { author, token, cellRevision };
+          // The time grows after each round of the members, in case the links are slower than the plan states.
+          const settleMaxMs = swapMaxMs * Math.ceil(tries / usableClients().length);
           const settled = await settleSwap(
             storeAt(tries),
             uncertainSwap,
             `${token}?${tries}`,
-            AbortSignal.any([signal, AbortSignal.timeout(SWAP_MAX_MS)]),
+            AbortSignal.any([signal, AbortSignal.timeout(settleMaxMs)]),
           );
           if (settled.kind !== "done") {
             await clock.sleep(retryMs, signal);
@@ -208,7 +219,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
   };
 }
 
-/** Longer than a quorum write takes over the longest links. A partitioned member does not respond at all. */
+/** Longer than a quorum write takes between near sites. A partitioned member does not respond at all. */
 const SWAP_MAX_MS = 250;
 
 /** Only `Promise.any` sees it. It is shared, because every read would otherwise build two stack traces. */

@@ -14,6 +14,7 @@ import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient } from "./client.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const KEY = "engine/password";
 const POLL_MS = 300;
@@ -50,7 +51,7 @@ export interface EnginePasswordOptions {
   readonly dataDirectory: string;
   /** Formats the file's contents for the engine. */
   readonly formatFile: (password: string) => string;
-  readonly storeClient: Pick<StoreClient, "readKeys" | "swap">;
+  readonly storeClient: Pick<StoreClient, "readKeys" | "swap" | "excessRoundTripMs">;
   readonly author: string;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -60,17 +61,21 @@ export interface EnginePasswordOptions {
 export async function fetchEnginePassword(options: EnginePasswordOptions): Promise<void> {
   const { file, formatFile, storeClient, author, clock, signal } = options;
   while (!signal.aborted && (await readText(file)) === null) {
-    const password = await withTimeout(TIMEOUT_MS, signal, async (timeoutSignal) => {
-      const readOutcome = await storeClient.readKeys({ keys: [KEY] }, timeoutSignal);
-      if (readOutcome.kind !== "done") return null;
-      const storedValue = readOutcome.value.entries.find(({ key }) => key === KEY)?.value;
-      if (storedValue !== undefined) return passwordOf(storedValue);
-      const value = newStoredValue();
-      const swap = { compare: [{ key: KEY, revision: 0 }], write: [{ key: KEY, value }] };
-      return (await storeClient.swap(author, newId(), swap, timeoutSignal)).kind === "swapped"
-        ? passwordOf(value)
-        : null;
-    });
+    const password = await withTimeout(
+      linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient),
+      signal,
+      async (timeoutSignal) => {
+        const readOutcome = await storeClient.readKeys({ keys: [KEY] }, timeoutSignal);
+        if (readOutcome.kind !== "done") return null;
+        const storedValue = readOutcome.value.entries.find(({ key }) => key === KEY)?.value;
+        if (storedValue !== undefined) return passwordOf(storedValue);
+        const value = newStoredValue();
+        const swap = { compare: [{ key: KEY, revision: 0 }], write: [{ key: KEY, value }] };
+        return (await storeClient.swap(author, newId(), swap, timeoutSignal)).kind === "swapped"
+          ? passwordOf(value)
+          : null;
+      },
+    );
     if (password === null) await coalescedSleep(clock, POLL_MS, signal);
     else await writeFileAtomic(file, formatFile(password), OWNER_ONLY);
   }
@@ -165,7 +170,7 @@ export async function replaceExposedPassword(
  * got there without 'outlast secure', and whoever read the store or the network before may know it.
  */
 export function newExposedPasswordCheck(
-  storeClient: Pick<StoreClient, "readKeys">,
+  storeClient: Pick<StoreClient, "readKeys" | "excessRoundTripMs">,
   canRotate: boolean,
 ): (signal: AbortSignal) => Promise<SiteProblem[]> {
   const problem = warningProblem(

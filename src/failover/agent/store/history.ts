@@ -17,6 +17,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export const HISTORY_ENTRIES_MAX = 128;
 /** The most entries deleted per swap, because the store limits a swap's keys. */
@@ -85,10 +86,11 @@ export const entriesToPrune = (entries: readonly StoreEntry[], max: number): rea
     .slice(0, PRUNED_MAX);
 
 export function openFailoverHistoryStore(
-  storeClient: Pick<StoreClient, "readKeys" | "swap">,
+  storeClient: Pick<StoreClient, "readKeys" | "swap" | "excessRoundTripMs">,
   author: string,
 ): FailoverHistoryStore {
-  const withDeadline = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const withDeadline = (signal: AbortSignal) =>
+    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
 
   async function entries(prefix: string, signal: AbortSignal): Promise<readonly StoreEntry[] | null> {
     const readOutcome = await storeClient.readKeys({ prefixes: [prefix] }, withDeadline(signal));

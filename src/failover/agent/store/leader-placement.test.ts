@@ -1,40 +1,64 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Reading } from "../../../core/outcome.ts";
-import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
-import { storeLeaderTarget } from "./leader-placement.ts";
+import { planWithLinks } from "../../../../test/support/plan-with-links.ts";
+import { newLease } from "../../../core/failover/lease-timings.ts";
+import { planLeaseTimings } from "../../../core/failover/link-timings.ts";
+import type { Plan } from "../../../core/plan/plan.ts";
+import type { MemberObservation } from "../../../engines/contracts/engine.ts";
+import { type StoreLeaderInputs, storeLeaderTargets } from "./leader-placement.ts";
 
-const known = (seen: Partial<MemberObservation>): Reading<MemberObservation> => ({
-  kind: "known",
-  value: { role: "leader", term: 1, position: 0, leader: "a", quorum: true, alarms: [], ...seen },
-  atMs: 0,
+interface Situation {
+  readonly role?: MemberObservation["role"];
+  readonly phase?: "opened" | "named";
+  readonly leasePlan?: Plan;
+}
+
+function targets(plan: Plan, site: string, primary: string, situation: Situation = {}) {
+  const { role = "leader", phase = "opened", leasePlan = plan } = situation;
+  const epoch = { epoch: 1, phase, coordinator: primary, primary, after: null, acceptedLoss: null };
+  const inputs: StoreLeaderInputs = {
+    view: {
+      epoch: { value: epoch, revision: 1 },
+      lease: { value: newLease(1, primary, planLeaseTimings(leasePlan)), revision: 1 },
+    },
+    storeMember: {
+      kind: "known",
+      value: { role, term: 1, position: 0, leader: site, quorum: true, alarms: [] },
+      atMs: 0,
+    },
+  };
+  return storeLeaderTargets(plan, site, inputs);
+}
+
+const near = planWithLinks([10, 10, 14]);
+const oneDistant = planWithLinks([10, 280, 280]);
+const allDistant = planWithLinks([150, 200, 300]);
+
+test("the primary's site hands the leadership to the nearest voter, and never to a distant one", () => {
+  assert.deepEqual(targets(near, "paris", "paris"), ["sydney", "frankfurt"]);
+  assert.deepEqual(targets(near, "frankfurt", "frankfurt"), ["paris", "sydney"]);
+  assert.deepEqual(targets(oneDistant, "paris", "paris"), ["frankfurt"]);
+  assert.deepEqual(targets(oneDistant, "sydney", "sydney"), []);
+  assert.deepEqual(targets(allDistant, "paris", "paris"), []);
 });
 
-const streaming = (...names: readonly string[]): Reading<MemberObservation> => {
-  const standbys = ["b", "c"].map((name) => ({
-    name,
-    state: names.includes(name) ? ("streaming" as const) : ("catchup" as const),
-    synchronous: true,
-    flushed: 1,
-    replayed: 1,
-  }));
-  const replication: Partial<ReplicationView> = { standbys };
-  return known({ replication: replication as ReplicationView });
-};
-
-const seen = { site: "a", primary: "a", storeMember: known({}), engine: streaming("b", "c") };
-
-test("the store's leadership moves from the primary's site to a streaming standby", () => {
-  assert.equal(storeLeaderTarget(seen), "c");
-  assert.equal(storeLeaderTarget({ ...seen, engine: streaming("b") }), "b");
+test("a voter in another region is preferred, because it survives the primary's region", () => {
+  const sites = near.sites.map((site) => (site.name === "sydney" ? { ...site, region: "eu-west" } : site));
+  assert.deepEqual(targets({ ...near, sites }, "paris", "paris"), ["frankfurt", "sydney"]);
 });
 
-test("the leadership stays if this site is not the leader or the primary, or if there is no target", () => {
-  assert.equal(storeLeaderTarget({ ...seen, primary: "b" }), null);
-  assert.equal(storeLeaderTarget({ ...seen, primary: null }), null);
-  assert.equal(storeLeaderTarget({ ...seen, storeMember: known({ role: "follower" }) }), null);
-  assert.equal(storeLeaderTarget({ ...seen, engine: streaming() }), null);
-  const unknown = { kind: "unknown" as const, reason: "it does not answer", sinceMs: 0 };
-  assert.equal(storeLeaderTarget({ ...seen, storeMember: unknown }), null);
-  assert.equal(storeLeaderTarget({ ...seen, engine: unknown }), null);
+test("a distant leader hands the leadership to the primary's site, and a near one keeps it", () => {
+  assert.deepEqual(targets(oneDistant, "sydney", "paris"), ["paris"]);
+  assert.deepEqual(targets(oneDistant, "frankfurt", "sydney"), ["sydney"]);
+  assert.deepEqual(targets(allDistant, "frankfurt", "paris"), ["paris"]);
+  assert.deepEqual(targets(oneDistant, "frankfurt", "paris"), []);
+});
+
+test("the leadership is not passed back and forth with a primary of release 0.1.0", () => {
+  assert.deepEqual(targets(allDistant, "sydney", "paris", { leasePlan: near }), []);
+});
+
+test("only the leader moves the leadership, and not during a failover", () => {
+  assert.deepEqual(targets(oneDistant, "sydney", "paris", { role: "follower" }), []);
+  assert.deepEqual(targets(oneDistant, "sydney", "paris", { phase: "named" }), []);
 });

@@ -1,30 +1,53 @@
-// Moves the store's leader away from the primary's site, so that a failover need not begin with an election. The
-// primary's agent transfers the leadership to a site that streams from it, which is therefore known to be up.
+// Keeps the store's leader near the primary, whose renewals all pass through it. Only the leader's own agent can move it.
+//
+//   a leader that is distant from the primary ──► the primary's site ──► the nearest other voter, unless that is distant too
+//
+// The second move spares a failover the election. The primary's agent makes it, because it knows which sites it reaches.
+import { delayBetween, planLeaseTimings } from "../../../core/failover/link-timings.ts";
 import type { Outcome, Reading } from "../../../core/outcome.ts";
+import { linkBetween, type Plan, siteOf } from "../../../core/plan/plan.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
+import type { ClusterView } from "../../state-machine/cluster-view.ts";
+import { fetchPeerStatus, type PeerAgent } from "../loop/peer-status.ts";
 
 export interface StoreLeaderInputs {
-  readonly site: string;
-  /** The primary according to the store, or null if there is none or it is unknown. */
-  readonly primary: string | null;
+  readonly view: Pick<ClusterView, "epoch" | "lease"> | null;
   readonly storeMember: Reading<MemberObservation>;
-  readonly engine: Reading<MemberObservation>;
 }
 
-/**
- * Returns the site that should become the store's leader, which is the last streaming standby, or null for no change.
- */
-export function storeLeaderTarget({ site, primary, storeMember, engine }: StoreLeaderInputs): string | null {
-  if (primary !== site || storeMember.kind !== "known" || storeMember.value.role !== "leader") return null;
-  if (engine.kind !== "known") return null;
-  const standbys = engine.value.replication?.standbys ?? [];
-  return standbys.filter(({ state }) => state === "streaming").at(-1)?.name ?? null;
+/** Returns the sites that should lead the store instead of this one, the best first. Pure. */
+export function storeLeaderTargets(
+  plan: Plan,
+  site: string,
+  { view, storeMember }: StoreLeaderInputs,
+): readonly string[] {
+  const { phase, primary = null } = view?.epoch?.value ?? {};
+  const isLeader = storeMember.kind === "known" && storeMember.value.role === "leader";
+  if (!isLeader || phase !== "opened" || primary === null) return [];
+  const isNear = (other: string) => delayBetween(plan, primary, other).excessRoundTripMs === undefined;
+  if (primary !== site) {
+    // A primary with a shorter ticket runs release 0.1.0 or an older plan, and would hand the leadership straight back.
+    const knowsDistance = (view?.lease?.value.ticketMs ?? 0) >= planLeaseTimings(plan).ticketMs;
+    return isNear(site) || !knowsDistance ? [] : [primary];
+  }
+  // A voter in the primary's region may fail together with it. Of equally near ones, a data site comes first.
+  const sharesRegion = (other: string) => Number(siteOf(plan, other).region === siteOf(plan, site).region);
+  const isWitness = (other: string) => Number(siteOf(plan, other).witness === true);
+  const roundTripMs = (other: string) => linkBetween(plan, site, other).roundTripMs;
+  return plan.sites
+    .map(({ name }) => name)
+    .filter((name) => name !== site && isNear(name))
+    .toSorted((a, b) => isWitness(a) - isWitness(b) || b.localeCompare(a))
+    .toSorted((a, b) => sharesRegion(a) - sharesRegion(b) || roundTripMs(a) - roundTripMs(b));
 }
 
 export interface StoreLeaderOptions {
+  readonly plan: Plan;
+  readonly site: string;
+  readonly voters: readonly PeerAgent[];
   readonly inputs: () => StoreLeaderInputs;
   readonly moveLeader: (to: string, signal: AbortSignal) => Promise<Outcome>;
   readonly clock: Clock;
@@ -36,23 +59,30 @@ const POLL_MS = 900;
 /** The leader is moved only after this many consecutive polls, to avoid interfering with a change in progress. */
 const POLLS_BEFORE_MOVE = 3;
 
-export async function keepStoreLeaderAway({
-  inputs,
-  moveLeader,
-  clock,
-  log,
-  signal,
-}: StoreLeaderOptions): Promise<void> {
+export async function placeStoreLeader(options: StoreLeaderOptions): Promise<void> {
+  const { plan, site, voters, inputs, moveLeader, clock, log, signal } = options;
+  const targets = () => storeLeaderTargets(plan, site, inputs());
+
+  /** The store accepts no write while it waits for a new leader that is down. */
+  async function isInContact(name: string): Promise<boolean> {
+    const peer = voters.find((voter) => voter.name === name);
+    if (peer === undefined) return false;
+    const status = await fetchPeerStatus(peer, signal);
+    return typeof status !== "string" && status.recovery?.store.inContact === true;
+  }
+
   let consecutivePolls = 0;
   while (!signal.aborted) {
     await coalescedSleep(clock, POLL_MS, signal);
-    const to = storeLeaderTarget(inputs());
-    consecutivePolls = to === null ? 0 : consecutivePolls + 1;
-    if (to === null || consecutivePolls < POLLS_BEFORE_MOVE || signal.aborted) continue;
+    const candidates = targets();
+    consecutivePolls = candidates.length === 0 ? 0 : consecutivePolls + 1;
+    if (consecutivePolls < POLLS_BEFORE_MOVE) continue;
     consecutivePolls = 0;
+    const contacts = await Promise.all(candidates.map(isInContact));
+    const to = candidates[contacts.indexOf(true)];
+    if (to === undefined || !targets().includes(to) || signal.aborted) continue;
     const outcome = await moveLeader(to, signal);
     if (outcome.kind === "done") log.emit({ event: "store-leader-moved", to });
-    else if (!signal.aborted)
-      log.warning(`cannot move the etcd leader away from the primary's site: ${outcome.failure.what}`);
+    else if (!signal.aborted) log.warning(`cannot move the etcd leader to ${to}: ${outcome.failure.what}`);
   }
 }

@@ -13,6 +13,7 @@ import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { SeedEntry } from "./generations.ts";
 import type { StoreClient } from "./client.ts";
 import { serialiseStateWrites } from "./state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const copySchema = z.array(z.object({ key: z.string(), value: z.string() }));
 
@@ -26,7 +27,7 @@ export const storeCopyFile = (storeDirectory: string): string => join(storeDirec
 
 export interface StoreCopyOptions {
   readonly file: string;
-  readonly storeClient: Pick<StoreClient, "readKeys">;
+  readonly storeClient: Pick<StoreClient, "readKeys" | "excessRoundTripMs">;
   readonly view: () => ClusterView | null;
   readonly problems: ProblemBoard;
   readonly clock: Clock;
@@ -60,8 +61,10 @@ export async function maintainStoreCopy(options: StoreCopyOptions): Promise<void
     const { storeId, epoch, opened, control } = view() ?? {};
     const version = [storeId, epoch?.revision, opened?.revision, control?.revision].join(" ");
     if (epoch != null && (version !== copiedVersion || clock.nowMs() > dueAtMs)) {
-      const readOutcome = await withTimeout(READ_MAX_MS, signal, (timeoutSignal) =>
-        storeClient.readKeys({ prefixes: [""] }, timeoutSignal),
+      const readOutcome = await withTimeout(
+        linkTimeoutMs(READ_MAX_MS, "storeRequest", storeClient),
+        signal,
+        (timeoutSignal) => storeClient.readKeys({ prefixes: [""] }, timeoutSignal),
       );
       if (readOutcome.kind === "done") {
         const entries = readOutcome.value.entries.map(({ key, value }) => ({ key, value }));

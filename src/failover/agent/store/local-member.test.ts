@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_LEASE_TIMINGS, SHORTEST_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { Strategy } from "../../../core/plan/plan.ts";
-import { storeTimings } from "./local-member.ts";
+import { storeTimings } from "../../../core/failover/link-timings.ts";
 
 const timings = (roundTripMs: number, jitterMs = 0, strategy: Partial<Strategy> = {}) => {
   const between = ["one", "two"] as const;

@@ -1,8 +1,8 @@
 // Runs the local store member, with its own directory and ports. It is started, adopted and bootstrapped like a member
 // of any distributed cluster (member/consensus-member.ts).
 import { join } from "node:path";
-import { leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
-import { type Plan, longestRoundTripMs, PORTS } from "../../../core/plan/plan.ts";
+import { planDelay, storeTimings } from "../../../core/failover/link-timings.ts";
+import { type Plan, PORTS } from "../../../core/plan/plan.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Engine, EngineInstallation, MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -73,6 +73,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
   if (self === undefined) throw new RangeError(`no site ${site}`);
   const spec: MemberSpec = {
     ...self,
+    ...planDelay(plan),
     memberDirectory: storeMemberDirectory(options.dataDirectory),
     members,
     clusterState: "existing",
@@ -130,38 +131,4 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
         signal,
       }),
   };
-}
-
-// Chooses the store's election timings. By default the primary's fence closes after 0.6 s without a renewal, and the
-// two surviving members sometimes split the vote and need a second election: 7 times in 60 (bench/store-leader).
-
-const ELECTION_MIN_MS = 150;
-/** A longer lease allows a longer election timeout, in the proportion of the default lease: 150 ms of 600 ms - 200 ms. */
-const LEASE_SHARE = 3 / 8;
-/** The limit for that. Its heartbeat is still within the shortest election timeout, which a member with an older plan may have. */
-const ELECTION_RELAXED_MS = 600;
-/** A pre-vote and a vote take one round trip each. The rest allows for the members' disk writes. */
-const ROUND_TRIPS = 5;
-/**
- * Heartbeats per election timeout. A member without a leader waits a random time between one and two election timeouts,
- * which etcd counts in whole heartbeats. More heartbeats therefore make split votes rarer.
- */
-const HEARTBEATS = 6;
-
-/**
- * Returns the store's timings. A plan's `heartbeat` and `electionTimeout` apply only to an etcd workload, and are
- * ignored here.
- */
-export function storeTimings(
-  plan: Pick<Plan, "links" | "strategy">,
-): Pick<Plan["workload"], "heartbeatMs" | "electionTimeoutMs"> {
-  const { fenceMs, silenceMs, renewalMs } = leaseTimingsOf(plan.strategy);
-  const affordableMs = Math.min(
-    ELECTION_RELAXED_MS,
-    (Math.min(fenceMs, silenceMs) - renewalMs) * LEASE_SHARE,
-  );
-  const heartbeatMs = Math.ceil(
-    Math.max(ELECTION_MIN_MS, affordableMs, ROUND_TRIPS * longestRoundTripMs(plan)) / HEARTBEATS,
-  );
-  return { heartbeatMs, electionTimeoutMs: HEARTBEATS * heartbeatMs };
 }

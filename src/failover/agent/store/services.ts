@@ -2,21 +2,21 @@
 // and disk space.
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
-import type { FailoverState } from "../../state-machine/site-state.ts";
 import { type GenerationMonitor, startGenerationMonitor } from "../forced-recovery/monitor.ts";
 import { isStoreUp } from "../forced-recovery/refusal.ts";
 import { forcedRecoveryHandler } from "../forced-recovery/request.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberBootstrap } from "../member/bootstrap.ts";
 import type { MemberPoller } from "../member/poller.ts";
-import { keepStoreLeaderAway } from "./leader-placement.ts";
+import { placeStoreLeader } from "./leader-placement.ts";
 import { maintainStoreCopy, storeCopyFile } from "./local-copy.ts";
 import { storeDirectory } from "./local-member.ts";
 import { startTwoSiteStore, type TwoSiteStore } from "./two-sites.ts";
 import { startStoreWatcher, type StoreWatcher } from "./watcher.ts";
 import { stallGraceMs } from "../../../core/failover/lease-timings.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
+import { PORTS, type Plan } from "../../../core/plan/plan.ts";
 import { acceptsConnections } from "../../../platform/protocols/tcp/accepts-connections.ts";
+import { renewalPeriodMs } from "../../../core/failover/link-timings.ts";
 
 export interface StoreServicesOptions extends AgentContext {
   /** The agent's own directory. */
@@ -24,6 +24,7 @@ export interface StoreServicesOptions extends AgentContext {
   readonly bootstrap: Pick<MemberBootstrap, "highestRevision" | "checkStore">;
   readonly poller: Pick<MemberPoller, "observed">;
   readonly closeFence: () => void;
+  readonly fullPlan: Plan;
   readonly workload: string;
   readonly ownStatus: () => AgentStatus;
   /** Restarts the agent, to switch to another store. */
@@ -44,13 +45,8 @@ const WATCH_FRESH_RENEWALS = 4 / 3;
 const IDLE_READ_MS = 1_000;
 const URGENT_READ_MS = 60;
 
-const servingSite = ({ view }: FailoverState): string | null => {
-  const epochRecord = view?.epoch?.value;
-  return epochRecord?.phase === "opened" ? epochRecord.primary : null;
-};
-
 export function startStoreServices(options: StoreServicesOptions): StoreServices {
-  const { site, plan, storeClient, storeMember, decisions, bootstrap, poller, clock, log, signal } = options;
+  const { plan, storeClient, storeMember, decisions, bootstrap, clock, log, signal } = options;
   const { renewalMs } = plan.timings;
   const rebuildOptions = {
     ...options,
@@ -96,18 +92,13 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
       if (twoSites?.isTrusted() !== false) decisions.dispatch({ kind: "watch-update", view });
     },
   });
-  const moveLeaderAway = () =>
-    keepStoreLeaderAway({
-      inputs: () => ({
-        site,
-        primary: servingSite(decisions.state()),
-        storeMember: storeMember.status().observed,
-        engine: poller.observed(),
-      }),
+  const placeLeader = () =>
+    placeStoreLeader({
+      ...options,
+      plan: options.fullPlan,
+      voters: plan.voters,
+      inputs: () => ({ view: decisions.state().view, storeMember: storeMember.status().observed }),
       moveLeader: storeMember.moveLeader,
-      clock,
-      log,
-      signal,
     });
   // What an untrusted store holds must not replace the last good copy.
   const trustedView = () => (decisions.state().distrustReason === null ? decisions.state().view : null);
@@ -118,7 +109,7 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
     receiveNotice: (sender, address) => generationMonitor?.receiveNotice(sender, address) ?? false,
     run: () =>
       Promise.all([
-        twoSites === null ? moveLeaderAway() : twoSites.run(),
+        twoSites === null ? placeLeader() : twoSites.run(),
         generationMonitor?.run(),
         maintainStoreCopy({
           ...options,
@@ -152,7 +143,7 @@ function stallProbe({
     if (
       primary === undefined ||
       probedRevision === leaseRevision ||
-      clock.nowMs() - firstSeenAtMs < 2 * timings.renewalMs
+      clock.nowMs() - firstSeenAtMs < 2 * renewalPeriodMs(timings)
     )
       return;
     probedRevision = leaseRevision;

@@ -30,12 +30,13 @@ import type { StoreMember } from "./local-member.ts";
 import { newerEpochRefusal, twoSiteLoss } from "./rebuild-checks.ts";
 import { writeStoreReplacement } from "./replacement.ts";
 import type { StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface TwoSiteStoreOptions {
   readonly site: string;
   readonly plan: FailoverPlan;
   readonly metadataFile: AgentMetadataFile;
-  readonly storeClient: Pick<StoreClient, "read">;
+  readonly storeClient: Pick<StoreClient, "read" | "excessRoundTripMs">;
   readonly storeMember: Pick<StoreMember, "status" | "voteAlone">;
   readonly storeDirectory: string;
   readonly storeReadAtMs: () => number | null;
@@ -86,8 +87,7 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
 
   async function otherStore(): Promise<Reading<StoreIdentity> & { readonly isServing: boolean }> {
     const sinceMs = clock.nowMs();
-    const timeoutSignal = AbortSignal.timeout(isOtherSilent ? SILENT_MAX_MS : READ_MAX_MS);
-    const status = await fetchPeerStatus(other, AbortSignal.any([signal, timeoutSignal]));
+    const status = await fetchPeerStatus(other, signal, isOtherSilent ? SILENT_MAX_MS : READ_MAX_MS);
     const recovery = typeof status === "string" ? undefined : status.recovery;
     if (recovery === undefined)
       return { kind: "unknown", reason: typeof status === "string" ? status : "", sinceMs, isServing: false };
@@ -162,7 +162,9 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
       onResponseSent: () => {},
     });
     const isAvailable =
-      isTrusted() && (await withTimeout(READ_MAX_MS, signal, storeClient.read)).kind === "done";
+      isTrusted() &&
+      (await withTimeout(linkTimeoutMs(READ_MAX_MS, "storeRequest", storeClient), signal, storeClient.read))
+        .kind === "done";
     const { leaseSighting, view } = decisions.state();
     const copiedEntries = isAvailable ? null : await readStoreCopy(copyFile, view);
     const status = options.ownStatus();

@@ -9,6 +9,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreView, WatchItem } from "../../store/contract.ts";
 import type { StoreClient } from "./client.ts";
 import { parseClusterView, applyStoreChanges } from "./state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface StoreWatcherOptions {
   readonly storeClient: StoreClient;
@@ -95,7 +96,10 @@ export function startStoreWatcher(options: StoreWatcherOptions): StoreWatcher {
   async function readLoop(): Promise<void> {
     while (!signal.aborted) {
       const minimumRevision = highestRevision();
-      handleRead(await withTimeout(READ_MAX_MS, signal, storeClient.read), minimumRevision);
+      handleRead(
+        await withTimeout(linkTimeoutMs(READ_MAX_MS, "storeRead", storeClient), signal, storeClient.read),
+        minimumRevision,
+      );
       if (signal.aborted) return;
       const timeoutAtMs = leaseTimeoutAtMs();
       const remainingMs = timeoutAtMs === null ? intervalMs : timeoutAtMs - clock.nowMs();

@@ -4,6 +4,7 @@ import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { Engine, MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface SiteChecksOptions {
   readonly engine: Pick<Engine, "attach">;
@@ -60,7 +61,7 @@ export function createSiteCheck({
     if (peer === undefined) return null;
     const check =
       runningChecks.get(site) ??
-      withTimeout(SITE_CHECK_MAX_MS, signal, (timeoutSignal) =>
+      withTimeout(linkTimeoutMs(SITE_CHECK_MAX_MS, "session", peer), signal, (timeoutSignal) =>
         site === spec.name ? openDatabases(timeoutSignal) : connect(peer, timeoutSignal),
       ).finally(() => runningChecks.delete(site));
     runningChecks.set(site, check);

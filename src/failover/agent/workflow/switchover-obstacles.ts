@@ -11,9 +11,10 @@ import { type ReplicationPath, replicationPaths } from "../../state-machine/work
 import type { FailoverPlan } from "../loop/options.ts";
 import type { ClusterState } from "../operations/cluster-state.ts";
 import { SITE_CHECK_MAX_MS } from "./site-checks.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface SwitchoverObstaclesOptions {
-  readonly plan: Pick<FailoverPlan, "members">;
+  readonly plan: Pick<FailoverPlan, "members" | "timings">;
   readonly replication: Pick<
     EngineReplication,
     "ports" | "replicationPortOverride" | "primaryConnectsToStandbys"
@@ -55,8 +56,10 @@ export function switchoverObstacles({
     if (address === undefined) throw new RangeError(`no member ${from}`);
     try {
       const url = `${componentUrl(address, PORTS.agent)}${AGENT_ROUTES.checkSite.path}`;
-      const response = await withTimeout(REQUEST_MAX_MS, signal, (timeoutSignal) =>
-        requestJson(url, timeoutSignal, { site: to }),
+      const response = await withTimeout(
+        linkTimeoutMs(REQUEST_MAX_MS, "session", plan.timings),
+        signal,
+        (timeoutSignal) => requestJson(url, timeoutSignal, { site: to }),
       );
       if (response.status === NOT_FOUND) return reportedFailure(statuses.get(from), to);
       if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;

@@ -9,13 +9,14 @@ import type { FailoverPlan } from "../loop/options.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { stateSwap } from "../store/state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export interface UnfenceOptions {
   readonly site: string;
   readonly plan: FailoverPlan;
   readonly metadataFile: AgentMetadataFile;
   readonly decisions: DecisionLoop;
-  readonly storeClient: Pick<StoreClient, "swap">;
+  readonly storeClient: Pick<StoreClient, "swap" | "excessRoundTripMs">;
   readonly author: string;
   /** Restarts the agent, whose state belongs to another store. */
   readonly restartRequested: () => void;
@@ -89,7 +90,10 @@ export function createUnfence(options: UnfenceOptions): Unfence {
         key,
         revision: view[key]?.revision ?? 0,
       }));
-      const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(SWAP_MAX_MS)]);
+      const timeoutSignal = AbortSignal.any([
+        signal,
+        AbortSignal.timeout(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient)),
+      ]);
       const swapOutcome = await storeClient.swap(
         author,
         newId(),

@@ -5,10 +5,11 @@
 //   block      Once the lag exceeds R minus the lease, renewals no longer open the fence. Everything acknowledged until
 //              the fence closes is then at most R newer than the standby's position.
 import type { WhenBehind } from "../../../core/plan/plan.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 export type WriteThrottle = "free" | "slowed" | "stopped";
 
-export interface ThrottleInputs {
+export interface ThrottleInputs extends LinkDelay {
   /** The replication lag of the most advanced standby. */
   readonly bestStandbyLagMs: number;
   /** The plan's RPO objective for a site failure. */
@@ -23,14 +24,15 @@ const CAUGHT_UP_LAG_MS = 300;
 
 export function decideWriteThrottle(
   whenBehind: WhenBehind | null,
-  { bestStandbyLagMs, rpoObjectiveMs, leaseDurationMs, previousThrottle }: ThrottleInputs,
+  { bestStandbyLagMs, rpoObjectiveMs, leaseDurationMs, previousThrottle, excessRoundTripMs }: ThrottleInputs,
 ): WriteThrottle {
   if (whenBehind === null) return "free";
   const [startLagMs, stopLagMs, restriction] =
     whenBehind === "throttle"
       ? ([rpoObjectiveMs / 2, rpoObjectiveMs / 10, "slowed"] as const)
       : ([rpoObjectiveMs - leaseDurationMs, (rpoObjectiveMs - leaseDurationMs) / 2, "stopped"] as const);
-  return bestStandbyLagMs > (previousThrottle === "free" ? startLagMs : Math.max(stopLagMs, CAUGHT_UP_LAG_MS))
+  const caughtUpLagMs = linkTimeoutMs(CAUGHT_UP_LAG_MS, "message", { excessRoundTripMs });
+  return bestStandbyLagMs > (previousThrottle === "free" ? startLagMs : Math.max(stopLagMs, caughtUpLagMs))
     ? restriction
     : "free";
 }

@@ -3,6 +3,7 @@
 // lost its leader or has compacted the changes.
 import { mapOutcome } from "../../../core/outcome.ts";
 import { type EtcdClient, startEtcdClient } from "../../../platform/protocols/etcd/client.ts";
+import { ETCD_SESSION_TIMINGS } from "../../../platform/protocols/etcd/sessions.ts";
 import { prefixRangeEnd } from "../../../platform/protocols/etcd/prefix-end.ts";
 import {
   Compare_CompareResult,
@@ -24,8 +25,9 @@ import {
   type SwapResult,
 } from "../contract.ts";
 import { etcdWatchItems } from "./watch.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
-export interface EtcdStoreOptions {
+export interface EtcdStoreOptions extends LinkDelay {
   readonly clock?: Clock;
   /** A prefix for every key, so that several workloads can share a cluster. */
   readonly root: string;
@@ -41,8 +43,17 @@ const idOf = (header: ResponseHeader | undefined): string => (header?.clusterId 
 const revisionOf = (header: ResponseHeader | undefined): number => Number(header?.revision ?? 0n);
 
 export function openEtcdStore(address: string, port: number, options: EtcdStoreOptions): ConsensusStore {
-  const { clock = systemClock, root, progressIntervalMs = 300, silenceTimeoutMs = 1_000 } = options;
-  const etcd: EtcdClient = startEtcdClient(address, port, { clock });
+  const {
+    clock = systemClock,
+    root,
+    progressIntervalMs = 300,
+    silenceTimeoutMs = linkTimeoutMs(1_000, "request", options),
+  } = options;
+  const pingTimeoutMs = linkTimeoutMs(ETCD_SESSION_TIMINGS.pingTimeoutMs, "message", options);
+  const etcd: EtcdClient = startEtcdClient(address, port, {
+    clock,
+    timings: { ...ETCD_SESSION_TIMINGS, pingTimeoutMs },
+  });
   const lifetime = new AbortController();
   const keyOf = (name: string): Uint8Array => bytes(root + name);
   const nameOf = (raw: Uint8Array): string => text(raw).slice(root.length);

@@ -14,6 +14,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { type BalancerLocation, callBalancer, planBalancers } from "../balancer-client.ts";
 import { drainLogDigest, openDrainStore } from "./drain-store.ts";
+import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
 
 const EXCHANGE_INTERVAL_MS = 2_000;
 const EXCHANGE_TIMEOUT_MS = 2_000;
@@ -117,7 +118,8 @@ export async function openDrainReplica(options: DrainReplicaOptions): Promise<Dr
     while (!stopped.signal.aborted) {
       const { signal } = changed; // Taken first, so that a change during the exchange is not missed.
       const hasCalled = callers.delete(peer.name);
-      if (!hasCalled || isBehind(peer.name)) await exchange(peer, EXCHANGE_TIMEOUT_MS);
+      if (!hasCalled || isBehind(peer.name))
+        await exchange(peer, linkTimeoutMs(EXCHANGE_TIMEOUT_MS, "request", planDelay(plan)));
       await clock.sleep(EXCHANGE_INTERVAL_MS, AbortSignal.any([stopped.signal, signal]));
     }
   }
@@ -131,7 +133,9 @@ export async function openDrainReplica(options: DrainReplicaOptions): Promise<Dr
     drained: () => drained,
     merge,
     catchUp: async () => {
-      await Promise.all(peers.map((peer) => exchange(peer, CATCH_UP_TIMEOUT_MS)));
+      await Promise.all(
+        peers.map((peer) => exchange(peer, linkTimeoutMs(CATCH_UP_TIMEOUT_MS, "request", planDelay(plan)))),
+      );
     },
     answer: async ({ from, digest, records = [] }) => {
       if (digests.has(from)) {

@@ -11,6 +11,7 @@ import { serveAsyncReplica } from "../asynchronous/replica.ts";
 import type { VolumeMode } from "./mode.ts";
 import { volumeMemberLayout } from "./layout.ts";
 import { EXPECTED_SNAPSHOT_LAG } from "./replication-view.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const PEER_TIMEOUT_MS = 1_500;
 
@@ -50,7 +51,11 @@ export const asynchronousVolumeMode: VolumeMode = {
     await rename(bootstrapDirectory, replicaDirectory);
     return done({ what: "initialised", timeline: 0, position: 0 });
   },
-  async serve({ folder: directory, name, bytes, listen, copies: snapshotSettings }, secret, context) {
+  async serve(
+    { folder: directory, name, bytes, listen, copies: snapshotSettings, excessRoundTripMs },
+    secret,
+    context,
+  ) {
     if (snapshotSettings === undefined)
       throw new RangeError("an asynchronous volume needs a snapshot interval");
     const { replicaDirectory, mountPoint } = volumeMemberLayout(directory);
@@ -63,7 +68,7 @@ export const asynchronousVolumeMode: VolumeMode = {
       bytes,
       listen,
       secret,
-      peerTimeoutMs: PEER_TIMEOUT_MS,
+      peerTimeoutMs: linkTimeoutMs(PEER_TIMEOUT_MS, "request", { excessRoundTripMs }),
     });
     return {
       secondaryMount: btrfsTopOf(replicaDirectory),

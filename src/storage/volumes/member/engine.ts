@@ -23,6 +23,7 @@ import { volumeSecretObstacle } from "./secret.ts";
 import { volumeIdentityOf, volumePeersOf, volumePeerOf, volumeSecretFile } from "./peers.ts";
 import { remoteVolumeObserver } from "./observe.ts";
 import { attachVolumeMember, type VolumeEngineOptions } from "./actions.ts";
+import { planDelay } from "../../../core/failover/link-timings.ts";
 
 /** The volume host kills its engine after 2 s, and then unmounts the volume. */
 const HOST_STOP_MS = 5_000;
@@ -130,6 +131,7 @@ function hostTaskOf(
     ...volumeIdentityOf(plan, volume),
     listen: endpointAt(member.address),
     other: endpointAt(volumePeerOf(member).address),
+    ...planDelay(plan),
     ...(everyMs === undefined
       ? {}
       : {

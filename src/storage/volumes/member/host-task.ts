@@ -1,9 +1,10 @@
 // What a volume host is started with.
+import type { LinkDelay } from "../../../core/failover/link-timings.ts";
 import type { LaunchSpec } from "../../../engines/contracts/engine.ts";
 import type { ReplicaAddress } from "../synchronous/replica.ts";
 
 /** Passed as JSON on the command line. */
-export interface VolumeHostTask {
+export interface VolumeHostTask extends LinkDelay {
   /** The member's directory. */
   readonly folder: string;
   readonly name: string;

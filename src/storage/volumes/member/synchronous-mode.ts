@@ -14,6 +14,7 @@ import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import { EXTENT_BYTES } from "../synchronous/write-intent-bitmap.ts";
 import type { VolumeIdentity } from "../replica-directory.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const PEER_TIMEOUT_MS = 1_500;
 
@@ -29,7 +30,7 @@ export const synchronousVolumeMode: VolumeMode = {
   },
   bootstrap: (layout, identity, fill, { signal }) => bootstrapVolume(layout, identity, fill, signal),
   async serve(
-    { folder: directory, name, bytes, listen, other: peer },
+    { folder: directory, name, bytes, listen, other: peer, excessRoundTripMs },
     secret,
     { cacheDirectory, clock, signal, log },
   ) {
@@ -41,7 +42,7 @@ export const synchronousVolumeMode: VolumeMode = {
       listen,
       peer,
       secret,
-      peerTimeoutMs: PEER_TIMEOUT_MS,
+      peerTimeoutMs: linkTimeoutMs(PEER_TIMEOUT_MS, "request", { excessRoundTripMs }),
       clock,
       log,
     });

@@ -18,6 +18,7 @@ import {
   deadlineSignal,
   resultErrorOf,
 } from "../client-profile.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const RETRY_MS = 100;
 const RETRY_TIMEOUT_MS = 500;
@@ -92,7 +93,11 @@ export function directResult(
   }
 }
 
-export function startDirectProfile(endpoints: readonly DirectEndpoint[], clock: Clock): ClientProfile {
+export function startDirectProfile(
+  endpoints: readonly DirectEndpoint[],
+  clock: Clock,
+  delay: LinkDelay = {},
+): ClientProfile {
   const states: EndpointState[] = endpoints.map((endpoint) => ({
     ...endpoint,
     failing: false,
@@ -116,7 +121,7 @@ export function startDirectProfile(endpoints: readonly DirectEndpoint[], clock: 
       await clock.sleep(RETRY_MS, stopping.signal);
       if (!state.failing) continue;
       const sentMs = clock.nowMs();
-      using deadline = deadlineSignal(clock, sentMs + RETRY_TIMEOUT_MS);
+      using deadline = deadlineSignal(clock, sentMs + linkTimeoutMs(RETRY_TIMEOUT_MS, "session", delay));
       const signal = AbortSignal.any([deadline.signal, stopping.signal]);
       const reply = await state.client.read(probeKey(state.site), "linearizable", signal);
       if (reply.kind === "done") recordResult(state, true, sentMs);
