@@ -24,6 +24,7 @@ import { printLine } from "../platform/runtime/print.ts";
 import { interruptSignal } from "../platform/runtime/process.ts";
 import { certificatesOption, planOption, TOKEN_VARIABLE } from "./options/shared.ts";
 import type { WorkflowRequestBody } from "../core/api/agent-workflows.ts";
+import { planDelay } from "../core/failover/link-timings.ts";
 
 export interface AgentCommandOptions extends CertificatesOption {
   readonly file: string;
@@ -105,6 +106,7 @@ export async function openAgentSession(
   return {
     agents: agentsToContact(plan, via, preferredSite),
     allAgents,
+    ...planDelay(plan),
     hasClaims: plan.workload.program?.claims !== undefined,
     token,
     requester,

@@ -14,6 +14,8 @@ export const workflowResponseSchema = z.object({
   hasPromoted: z.boolean().optional(),
   /** A switchover or failback has taken the old primary out of service. */
   hasReleased: z.boolean().optional(),
+  /** The workflow has, or may have, done more than prepare. Absent in earlier releases. */
+  mayHaveChanged: z.boolean().optional(),
   /** The requester. */
   by: z.string().optional(),
   /** The primary that must be replaced: that of a switchover or failback, or, in the first response to a failover, a healthy one. */

@@ -54,7 +54,7 @@ export const OPERATION_ERRORS = {
   OUTCOME_UNKNOWN: {
     exitCodes: [5],
     meaning:
-      "An agent accepted the operation, but no agent has reported on it for two minutes. It may still be running.",
+      "The command may have taken effect or may still be running: an agent received it but did not confirm it, no agent has reported on it for two minutes, or it ended after it had begun to make changes.",
     remedy: "Check 'outlast status' and 'outlast history' before you repeat the command.",
   },
   PRIMARY_NOT_KNOWN: {

@@ -1,5 +1,6 @@
 // Sends requests to the agents' API, and turns their refusals into errors.
 import type { OperationRequestBody } from "../../core/api/operations.ts";
+import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { type ExitCode, externalCode, OutlastError } from "../../core/outcome.ts";
 import { dataSites, type Plan, PORTS, type Site } from "../../core/plan/plan.ts";
@@ -11,8 +12,11 @@ import type {
   StoreRebuildRequest,
   WorkflowRequestBody,
 } from "../../core/api/agent-workflows.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../core/failover/link-timings.ts";
 
 const CALL_TIMEOUT_MS = 5_000;
+/** How long a command waits for any agent to report on a request that one has accepted. */
+export const SILENCE_MAX_MS = 120_000;
 
 export const agentClientError = (
   code: ErrorCode,
@@ -38,7 +42,7 @@ export function agentsToContact(
   return sites.toSorted((a, b) => rank(a.name) - rank(b.name)).map((site) => [site.name, agentUrl(site)]);
 }
 
-interface AgentRequest {
+interface AgentRequest extends LinkDelay {
   readonly token: string | null;
   /** Absent: a GET request. */
   readonly payload?: WorkflowRequestBody | StoreRebuildRequest | OperationRequestBody | LossReviewRequest;
@@ -50,8 +54,9 @@ export async function callAgent(
   path: string,
   signal: AbortSignal,
   request?: AgentRequest,
+  timeoutMs = CALL_TIMEOUT_MS,
 ): Promise<JsonResponse | null> {
-  const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(CALL_TIMEOUT_MS)]);
+  const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
   try {
     return request === undefined
       ? await requestJson(baseUrl + path, timeoutSignal)
@@ -65,6 +70,54 @@ export async function callAgent(
   } catch {
     return null;
   }
+}
+
+export const outcomeUnknownError = (what: string, where: string): OutlastError =>
+  agentClientError(
+    "OUTCOME_UNKNOWN",
+    what,
+    where,
+    "the command may have taken effect, or may still do so: see 'outlast status' and 'outlast history' before you repeat it",
+    5,
+  );
+
+/** The agents of release 0.1.0 report a write that the store has not confirmed as a refusal, in these words. */
+const UNCONFIRMED_WRITE =
+  /, or the consensus store did not answer|^the cancellation was not confirmed|^the consensus store did not answer: run/;
+
+/**
+ * Sends a request that changes something. Returns null if it was certainly not sent, because the agent does not respond.
+ * Once it may have arrived, only the agent's answer shows that nothing happened, so without one this throws
+ * OUTCOME_UNKNOWN (exit 5), and the request must not go to another agent.
+ */
+export async function sendChange(
+  [site, baseUrl]: readonly [string, string],
+  path: string,
+  request: AgentRequest,
+  signal: AbortSignal,
+): Promise<JsonResponse | null> {
+  if ((await callAgent(baseUrl, AGENT_ROUTES.live.path, signal)) === null) return null;
+  const response = await callAgent(
+    baseUrl,
+    path,
+    signal,
+    request,
+    linkTimeoutMs(CALL_TIMEOUT_MS, "command", request),
+  );
+  if (response === null && signal.aborted)
+    throw agentClientError(
+      "INTERRUPTED",
+      "interrupted after the request was sent",
+      `agent of ${site}`,
+      "see 'outlast status' and 'outlast history' for the outcome",
+      130,
+    );
+  if (response === null)
+    throw outcomeUnknownError("the request was sent, but the agent did not respond", `agent of ${site}`);
+  const { error = "", message = error } = (response.body ?? {}) as { error?: string; message?: string };
+  if (response.status >= 500 || UNCONFIRMED_WRITE.test(error))
+    throw outcomeUnknownError(message || `the agent returned HTTP ${response.status}`, `agent of ${site}`);
+  return response;
 }
 
 /** Builds a refusal (exit 4). If the certificate is insufficient, the agent's error code says what it lacks. */
@@ -89,7 +142,7 @@ export function agentRefusalError(
 const isTooOld = ({ status, body }: JsonResponse): boolean =>
   status === 404 || (body as { error?: string } | null)?.error === "a switchover names its target";
 
-/** Any agent can accept a request, so the next one is asked if one does not answer, has another token or is too old. Returns the answer's body. */
+/** Any agent can accept a request, so the next one is asked if one is down, has another token or is too old. Returns the answer's body, and throws like `sendChange`. */
 export async function submitToAnyAgent(
   agents: readonly (readonly [string, string])[],
   path: string,
@@ -101,11 +154,10 @@ export async function submitToAnyAgent(
   const failureMessages: string[] = [];
   const sitesRejectingToken: string[] = [];
   for (const [site, baseUrl] of agents) {
-    const response = await callAgent(baseUrl, path, signal, request);
+    const response = await sendChange([site, baseUrl], path, request, signal);
     if (response?.status === 202) return response.body;
     if (response === null) failureMessages.push(`${site} does not respond`);
     else if (response.status === 401) sitesRejectingToken.push(site);
-    else if (response.status >= 500) failureMessages.push(`${site} returned HTTP ${response.status}`);
     else if (isTooOld(response)) outdatedSites.push(site);
     else throw agentRefusalError(site, response, refusalCode);
   }
@@ -135,7 +187,7 @@ export async function submitToAnyAgent(
 }
 
 /** The agents that a request may go to, with what authorises it and what the history records about it. */
-export interface AgentSession {
+export interface AgentSession extends LinkDelay {
   /** Each site with the base URL of its agent, in the order in which they are tried. */
   readonly agents: readonly (readonly [string, string])[];
   /** Also those that `--via` leaves out, which may be unreachable from here. */

@@ -9,7 +9,13 @@ import {
 } from "../../core/api/agent.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { agentClientError, agentRefusalError, type AgentSession, callAgent } from "./call-agent.ts";
+import {
+  agentClientError,
+  agentRefusalError,
+  type AgentSession,
+  callAgent,
+  sendChange,
+} from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import {
   type StoreRebuildRequest,
@@ -23,18 +29,20 @@ const FAILOVER_WAIT_MS = 15_000;
 const FAILOVER_IN_PROGRESS = "a failover is in progress";
 const DATABASE_STARTING = "the database is not running or is still replaying its log";
 
-type Session = Pick<AgentSession, "token" | "signal" | "print">;
+type Session = Pick<AgentSession, "token" | "excessRoundTripMs" | "signal" | "print">;
 
-/** Throws OutlastError for a refusal (exit 4) or no response (exit 3). */
+/** Throws OutlastError for a refusal (exit 4) an agent that is down (exit 3), or an unknown outcome (exit 5). */
 export async function requestStoreRebuild(
-  { token, signal }: Session,
+  { token, excessRoundTripMs, signal }: Session,
   [site, baseUrl]: readonly [string, string],
   request: StoreRebuildRequest,
 ): Promise<StoreRebuildResponse> {
-  const response = await callAgent(baseUrl, AGENT_ROUTES.rebuildStore.path, signal, {
-    token,
-    payload: request,
-  });
+  const response = await sendChange(
+    [site, baseUrl],
+    AGENT_ROUTES.rebuildStore.path,
+    { token, excessRoundTripMs, payload: request },
+    signal,
+  );
   if (response === null)
     throw agentClientError(
       "NO_AGENT_ANSWERS",
@@ -54,14 +62,6 @@ export async function requestStoreRebuild(
       `agent of ${site}`,
       "upgrade Outlast on the surviving sites, and restart their agents",
       4,
-    );
-  if (response.status >= 500)
-    throw agentClientError(
-      "STORE_NOT_FOUNDED",
-      `the agent failed: ${(response.body as { message?: string } | null)?.message ?? `HTTP ${response.status}`}`,
-      `agent of ${site}`,
-      "check the disk of the agent's data directory, and run the command again",
-      3,
     );
   if (response.status !== 202)
     throw agentRefusalError(site, response, code === "WORKFLOW_REFUSED" ? code : "STORE_NOT_FOUNDED");

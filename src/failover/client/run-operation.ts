@@ -5,18 +5,24 @@ import {
   type OperationRequestBody,
 } from "../../core/api/operations.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { agentClientError, type AgentSession, callAgent, submitToAnyAgent } from "./call-agent.ts";
+import {
+  agentClientError,
+  type AgentSession,
+  callAgent,
+  submitToAnyAgent,
+  outcomeUnknownError,
+  SILENCE_MAX_MS,
+} from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 
 const POLL_MS = 200;
-const SILENCE_MAX_MS = 120_000;
 
-/** Returns as soon as an agent has accepted the request. Throws OutlastError (refused: exit 4; no agent answers: exit 3). */
+/** Returns as soon as an agent has accepted the request. Throws OutlastError (refused: exit 4; no agent answers: exit 3; unknown: exit 5). */
 export async function submitOperation(
-  { agents, token, requester, signal }: AgentSession,
+  { agents, token, requester, excessRoundTripMs, signal }: AgentSession,
   request: OperationRequestBody["request"],
 ): Promise<OperationResponse> {
-  const body = { token, payload: { request, ...requester } };
+  const body = { token, excessRoundTripMs, payload: { request, ...requester } };
   const response = await submitToAnyAgent(
     agents,
     AGENT_ROUTES.startOperation.path,
@@ -49,13 +55,7 @@ export async function requestAndFollowOperation(
         130,
       );
     if (clock.nowMs() - lastResponseAtMs > SILENCE_MAX_MS)
-      throw agentClientError(
-        "OUTCOME_UNKNOWN",
-        "no agent reports on the operation any more",
-        current.summary,
-        remedy,
-        5,
-      );
+      throw outcomeUnknownError("no agent reports on the operation any more", current.summary);
     for (const [, baseUrl] of agents) {
       const response = await callAgent(baseUrl, path, signal);
       if (response?.status !== 200) continue;

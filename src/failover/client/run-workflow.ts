@@ -4,7 +4,14 @@ import { hasUncleanHandover, UNSAVED_STATE } from "../state-machine/workflows/un
 import { agentStatusSchema } from "../../core/api/agent.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
-import { agentClientError, type AgentSession, callAgent, submitToAnyAgent } from "./call-agent.ts";
+import {
+  agentClientError,
+  type AgentSession,
+  callAgent,
+  outcomeUnknownError,
+  SILENCE_MAX_MS,
+  submitToAnyAgent,
+} from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import {
   workflowResponseSchema,
@@ -39,18 +46,19 @@ async function warnOfUnreplicatedData(
 
 /**
  * Prints each step's result as it arrives. Throws OutlastError if another site became the primary or no client gets through (exit 1), the
- * token is unknown (exit 2), no agent responds (exit 3), the request is refused (exit 4), or the application may not have saved its state (exit 5).
+ * token is unknown (exit 2), no agent responds (exit 3), the request is refused (exit 4), or the outcome or the application's state is unknown (exit 5).
  */
 export async function requestAndFollowWorkflow(
-  { agents, allAgents, hasClaims = false, token, requester, signal, print }: AgentSession,
+  { agents, allAgents, hasClaims = false, token, requester, excessRoundTripMs, signal, print }: AgentSession,
   body: Omit<WorkflowRequestBody, "by" | "reason">,
 ): Promise<void> {
-  const request = { token, payload: { ...body, ...requester } };
+  const request = { token, excessRoundTripMs, payload: { ...body, ...requester } };
   if (isHandover(body.kind)) await warnOfUnreplicatedData(agents, signal);
   const started = workflowResponseSchema.parse(
     await submitToAnyAgent(agents, AGENT_ROUTES.startWorkflow.path, request, "WORKFLOW_REFUSED", signal),
   );
   let printedCount = 0;
+  let lastResponseAtMs = clock.nowMs();
   let reportingUrl = agents[0]?.[1] ?? "";
   for (let current: WorkflowResponse = started; ; ) {
     for (const { what, by: performer } of current.proofs.slice(printedCount)) print(`${performer}: ${what}`);
@@ -76,6 +84,8 @@ export async function requestAndFollowWorkflow(
         "remove the cause, then check 'outlast status'",
         1,
       );
+    if (current.ended !== null && current.mayHaveChanged === true)
+      throw outcomeUnknownError(current.endedBecause ?? current.ended, `step ${printedCount + 1}`);
     if (current.ended !== null)
       throw agentClientError(
         "WORKFLOW_REFUSED",
@@ -84,6 +94,8 @@ export async function requestAndFollowWorkflow(
         "see 'outlast status' and 'outlast history'",
         4,
       );
+    if (clock.nowMs() - lastResponseAtMs > SILENCE_MAX_MS)
+      throw outcomeUnknownError(`no agent reports on ${started.id} any more`, current.step ?? "");
     await clock.sleep(POLL_MS, signal);
     if (signal.aborted)
       throw agentClientError(
@@ -102,6 +114,7 @@ export async function requestAndFollowWorkflow(
       if (response?.status !== 200) continue;
       current = workflowResponseSchema.parse(response.body);
       reportingUrl = baseUrl;
+      lastResponseAtMs = clock.nowMs();
       break;
     }
   }

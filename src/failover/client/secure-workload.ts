@@ -116,9 +116,12 @@ async function waitUntilClear(
 export async function secureWorkload(plan: Plan, session: SecuringSession): Promise<void> {
   const { signal, print } = session;
   const reports = new Map<string, SecuringProgress>();
+  /** An agent may have acted on such a request even if its response was lost. */
+  let hasRequestedStage = false;
   const siteCheck = (site: Site, request: SecuringRequest = {}): Check => [
     site.name,
     async () => {
+      hasRequestedStage ||= request.stage !== undefined;
       const progress = await requestStage(site, request, session);
       if (typeof progress !== "string") reports.set(site.name, progress);
       return obstacleOf(progress);
@@ -134,7 +137,7 @@ export async function secureWorkload(plan: Plan, session: SecuringSession): Prom
     const obstacles = await waitUntilClear(checks, timeoutMs, signal);
     if (obstacles === "") return;
     const next = "remove the cause, and run 'outlast secure' again";
-    throw plan.sites.some((site) => stageAt(site) !== "clear")
+    throw hasRequestedStage || plan.sites.some((site) => stageAt(site) !== "clear")
       ? agentClientError("SECURE_INCOMPLETE", obstacles, `workload ${plan.name}`, next, 1)
       : agentClientError(
           "SECURE_REFUSED",

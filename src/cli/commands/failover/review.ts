@@ -24,8 +24,12 @@ async function review(options: AgentCommandOptions): Promise<void> {
     );
   const signal = interruptSignal();
   const plan = await loadOperatedPlan(options);
-  const { agents, token, requester, print } = await openAgentSession(plan, options, signal);
-  const request = { token, payload: { ...requester, reason } };
+  const { agents, token, excessRoundTripMs, requester, print } = await openAgentSession(
+    plan,
+    options,
+    signal,
+  );
+  const request = { token, excessRoundTripMs, payload: { ...requester, reason } };
   const { epochs } = lossReviewResponseSchema.parse(
     await submitToAnyAgent(agents, AGENT_ROUTES.reviewLoss.path, request, "WORKFLOW_REFUSED", signal),
   );

@@ -71,16 +71,20 @@ export interface AgentHandlers {
   readonly securing?: Securing;
 }
 
+/** A request that was not accepted. */
+export interface NotAccepted {
+  readonly refused: string;
+  /** The store has not confirmed the write, which may be applied all the same. */
+  readonly isOutcomeUnknown?: true;
+}
+
 export interface WorkflowHandlers {
   /** The token that mutating requests must present. */
   readonly token: string;
   readonly operations?: OperationHandlers;
   readonly checkSite?: SiteCheck;
   /** `certifiedName` is the name in the requester's certificate, or null if it has none. */
-  begin(
-    request: WorkflowRequestBody,
-    certifiedName: string | null,
-  ): Promise<WorkflowResponse | { readonly refused: string }>;
+  begin(request: WorkflowRequestBody, certifiedName: string | null): Promise<WorkflowResponse | NotAccepted>;
   read(id: string): Promise<WorkflowResponse | null>;
   /**
    * Rebuilds the store. The caller invokes `onResponseSent` after sending the response, to start the rebuild. Absent on a witness.
@@ -96,7 +100,7 @@ export interface WorkflowHandlers {
   readonly reviewLoss?: (
     request: LossReviewRequest,
     certifiedName: string | null,
-  ) => Promise<LossReviewResponse | { readonly refused: string }>;
+  ) => Promise<LossReviewResponse | NotAccepted>;
 }
 
 export interface RebuildRefusal {
@@ -110,7 +114,7 @@ export interface OperationHandlers {
   begin(
     request: OperationRequestBody,
     certifiedName: string | null,
-  ): Promise<OperationResponse | { readonly refused: string }>;
+  ): Promise<OperationResponse | NotAccepted>;
   read(id: string): Promise<OperationResponse | null>;
   /**
    * If `names` is empty, returns all that `outlast config set` has set. If `includeSecrets`, the requester may see every
@@ -156,6 +160,15 @@ function authorisationFailure(
 const send = (reply: FastifyReply, code: number, body: unknown) =>
   reply.code(code).header("cache-control", "no-store").send(body);
 
+/** Status 409 promises that nothing has happened. */
+const sendAcceptance = (
+  reply: FastifyReply,
+  result: WorkflowResponse | OperationResponse | LossReviewResponse | NotAccepted,
+) =>
+  "refused" in result
+    ? send(reply, result.isOutcomeUnknown === true ? 503 : 409, { error: result.refused })
+    : send(reply, 202, result);
+
 function addSiteCheckRoute(app: FastifyInstance, checkSite: SiteCheck): void {
   app.post(AGENT_ROUTES.checkSite.path, async (request, reply) => {
     const denial = checkMachineAccess(requestPrincipal(request.raw));
@@ -179,7 +192,7 @@ function addReviewRoute(app: FastifyInstance, { reviewLoss, token }: WorkflowHan
       { ...parsed.data, by: formatRequester(principal, parsed.data.by) },
       principal.kind === "person" ? principal.name : null,
     )) ?? { refused: "this site is a witness: send the request to a data site with --via" };
-    return "refused" in reviewed ? send(reply, 409, { error: reviewed.refused }) : send(reply, 202, reviewed);
+    return sendAcceptance(reply, reviewed);
   });
 }
 
@@ -194,7 +207,7 @@ function addOperationRoutes(app: FastifyInstance, operations: OperationHandlers,
       { ...parsed.data, by: formatRequester(principal, parsed.data.by) },
       principal.kind === "person" ? principal.name : null,
     );
-    return "refused" in started ? send(reply, 409, { error: started.refused }) : send(reply, 202, started);
+    return sendAcceptance(reply, started);
   });
   app.get<{ Params: { id: string } }>(AGENT_ROUTES.operation.path, async (request, reply) => {
     const operation = await operations.read(request.params.id);
@@ -318,7 +331,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
         { ...parsed.data, by },
         principal.kind === "person" ? principal.name : null,
       );
-      return "refused" in started ? send(reply, 409, { error: started.refused }) : send(reply, 202, started);
+      return sendAcceptance(reply, started);
     });
     app.post(AGENT_ROUTES.rebuildStore.path, async (request, reply) => {
       const denial = authorisationFailure(request, ["accept-loss"], workflows.token);

@@ -93,7 +93,7 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
     });
 
   async function write(snapshot: StoredOperations, change: OperationsChange): Promise<void> {
-    if (!(await store.write(snapshot, change, signal))) return; // the next poll reads the actual state
+    if ((await store.write(snapshot, change, signal)) !== "swapped") return; // the next poll reads the actual state
     for (const record of [change.running, change.scheduled])
       if (record?.ended != null) log.info(`${record.summary}: ${record.endedBecause ?? record.ended}`);
     await refresh();

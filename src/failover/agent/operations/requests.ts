@@ -15,8 +15,10 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import { type ClusterStateOptions, type ClusterState, readClusterState } from "./cluster-state.ts";
 import type { OperationStore } from "./store.ts";
+import type { NotAccepted } from "../api/server.ts";
 import { NEEDS_STANDBYS_MESSAGE } from "../loop/policy.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
+import { WRITE_UNCONFIRMED } from "../store/client.ts";
 
 export interface OperationRequestsOptions extends ClusterStateOptions {
   readonly withoutStandbys: boolean;
@@ -120,7 +122,7 @@ export function startOperationRequests(options: OperationRequestsOptions) {
     return target === undefined ? null : promotionRefusal(target);
   }
 
-  async function cancel(by: string): Promise<OperationResponse | { readonly refused: string }> {
+  async function cancel(by: string): Promise<OperationResponse | NotAccepted> {
     const stored = await store.read(signal);
     if (stored === null) return { refused: STORE_UNAVAILABLE_MESSAGE };
     if (stored.scheduled === null)
@@ -135,15 +137,20 @@ export function startOperationRequests(options: OperationRequestsOptions) {
       ended: "cancelled",
       endedBecause: `cancelled by ${by}`,
     } as const;
-    return (await store.write(stored, { scheduled }, signal))
+    const outcome = await store.write(stored, { scheduled }, signal);
+    if (outcome === "unknown") return WRITE_UNCONFIRMED;
+    return outcome === "swapped"
       ? operationResponseOf(scheduled)
-      : { refused: "the cancellation was not confirmed; see 'outlast status'" };
+      : {
+          refused:
+            "the scheduled switchover has just changed, or the consensus store is unavailable; see 'outlast status'",
+        };
   }
 
   return async function begin(
     { request, by, reason }: OperationRequestBody,
     certifiedName: string | null,
-  ): Promise<OperationResponse | { readonly refused: string }> {
+  ): Promise<OperationResponse | NotAccepted> {
     if (request.kind === "cancel-switchover") return await cancel(by);
     const unsupported = unsupportedReason(request);
     if (unsupported !== null) return { refused: unsupported };
@@ -176,10 +183,12 @@ export function startOperationRequests(options: OperationRequestsOptions) {
       ended: null,
       endedBecause: null,
     };
-    if (!(await store.write(stored, { [slot]: operation }, signal)))
+    const outcome = await store.write(stored, { [slot]: operation }, signal);
+    if (outcome === "unknown") return WRITE_UNCONFIRMED;
+    if (outcome === "refused")
       return {
         refused:
-          "another operation has just begun, or the consensus store did not answer; see 'outlast history'",
+          "another operation has just begun, or the consensus store is unavailable; see 'outlast history'",
       };
     log.info(`${operation.summary}: requested by ${by}`);
     return operationResponseOf(operation);

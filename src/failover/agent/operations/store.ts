@@ -11,8 +11,9 @@ import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry } from "../../store/contract.ts";
-import type { StoreClient } from "../store/client.ts";
+import type { StoreClient, SwapOutcome } from "../store/client.ts";
 import { entriesToPrune } from "../store/history.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const PREFIX = "operations/";
 const ENDED = `${PREFIX}ended/`;
@@ -73,8 +74,12 @@ export interface OperationStore {
   read(signal: AbortSignal): Promise<StoredOperations | null>;
   /** Lists running, scheduled and ended operations. With `id`, other ended operations are omitted. */
   list(signal: AbortSignal, id?: string): Promise<readonly RoutineOperation[] | null>;
-  /** Atomic, and only if the changed slots are still as in `expected`. Returns whether it was certainly written. */
-  write(expected: StoredOperations, change: OperationsChange, signal: AbortSignal): Promise<boolean>;
+  /** Atomic, and only if the changed slots are still as in `expected`. */
+  write(
+    expected: StoredOperations,
+    change: OperationsChange,
+    signal: AbortSignal,
+  ): Promise<SwapOutcome["kind"]>;
 }
 
 const parseEntry = <T>(schema: z.ZodType<T>, entry: StoreEntry | undefined): T | null =>
@@ -94,14 +99,15 @@ export function cancelIfPending(
 }
 
 export function startOperationStore(
-  storeClient: Pick<StoreClient, "readKeys" | "swap">,
+  storeClient: Pick<StoreClient, "readKeys" | "swap" | "excessRoundTripMs">,
   author: string,
   wall: () => string,
 ): OperationStore {
+  const timeoutMs = linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient);
   const enqueueSwap = serialQueue();
 
   async function entries(query: { keys?: string[]; prefixes?: string[] }, signal: AbortSignal) {
-    const read = await withTimeout(TIMEOUT_MS, signal, (timeoutSignal) =>
+    const read = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
       storeClient.readKeys(query, timeoutSignal),
     );
     return read.kind === "done" ? read.value.entries.filter(({ key }) => key.startsWith(PREFIX)) : null;
@@ -156,12 +162,13 @@ export function startOperationStore(
       }
       return await enqueueSwap(async () => {
         for (let tries = 0; tries < SWAP_TRIES; tries += 1) {
-          const swapOutcome = await withTimeout(TIMEOUT_MS, signal, (timeoutSignal) =>
+          const swapOutcome = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
             storeClient.swap(author, newId(), { compare, write }, timeoutSignal),
           );
-          if (swapOutcome.kind === "swapped") return true;
+          // After an unknown outcome, a refusal could be caused by this very change.
+          if (swapOutcome.kind !== "refused") return swapOutcome.kind;
         }
-        return false;
+        return "refused";
       });
     },
   };

@@ -14,6 +14,7 @@ import {
 } from "../../state-machine/workflows/steps.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { noPromotableSiteRefusal, promotableSites } from "../../state-machine/promotable.ts";
+import { mayHaveChanged, UNFENCE_UNCONFIRMED } from "../../state-machine/workflows/orphaned-step.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import {
   bestSwitchoverTarget,
@@ -29,6 +30,7 @@ import { newWorkflowId, type WorkflowStore } from "./store.ts";
 import type { FailoverPolicy } from "../loop/policy.ts";
 import type { WorkflowResponse, WorkflowRequestBody } from "../../../core/api/agent-workflows.ts";
 import { diskRefusal } from "../readiness/write-failures.ts";
+import { WRITE_UNCONFIRMED } from "../store/client.ts";
 
 export interface WorkflowRequestsOptions {
   readonly site: string;
@@ -68,6 +70,7 @@ export const workflowResponseOf = (workflowRecord: WorkflowRecord): WorkflowResp
   endedBecause: workflowRecord.endedBecause,
   hasPromoted: hasPromoted(workflowRecord.request, workflowRecord.at),
   ...(hasReleased(workflowRecord.request, workflowRecord.at) && { hasReleased: true }),
+  ...(mayHaveChanged(workflowRecord) && { mayHaveChanged: true }),
   by: workflowRecord.requestedBy,
   ...(isHandover(workflowRecord.request.kind) ? { from: workflowRecord.request.from } : {}),
 });
@@ -168,8 +171,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         workflowStore.writeAlongside(completedRecord(what), signal),
       ).catch(diskRefusal);
       if (typeof result === "object" && "what" in result) return;
-      const endedBecause =
-        result === "unknown" ? "the consensus store did not answer: run the command again" : result.refused;
+      const endedBecause = result === "unknown" ? UNFENCE_UNCONFIRMED : result.refused;
       await workflowStore.writeAlongside(
         { ...newRecord, at: 1, proofs, ended: "refused", endedBecause },
         signal,
@@ -240,6 +242,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         why: reason,
       });
       const started = await workflowStore.begin(newRecord, view, signal);
+      if (started === "unknown") return WRITE_UNCONFIRMED;
       if (started !== null)
         return { ...workflowResponseOf(started), ...(isServing && { from: request.from }) };
       const alongside =
@@ -247,7 +250,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       return (
         alongside ?? {
           refused:
-            "another workflow is in progress, or the consensus store did not answer; see 'outlast status'. If most sites are lost for good, use 'outlast failover --lost'",
+            "another workflow is in progress, or the consensus store is unavailable; nothing was changed: see 'outlast status'. If most sites are lost for good, use 'outlast failover --lost'",
         }
       );
     },

@@ -6,6 +6,7 @@ import { unreviewedLosses } from "../../state-machine/workflows/loss-review.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { FailoverHistoryRecorder } from "../store/history.ts";
+import { WRITE_UNCONFIRMED } from "../store/client.ts";
 
 export interface LossReviewOptions {
   readonly site: string;
@@ -23,7 +24,7 @@ export interface LossReview {
   run(): Promise<void>;
 }
 
-const STORE_SILENT = { refused: "the consensus store did not answer: run the command again" };
+const STORE_SILENT = { refused: "the consensus store is unavailable: run the command again" };
 const POLL_MS = 5_000;
 
 export function startLossReview(options: LossReviewOptions): LossReview {
@@ -46,7 +47,9 @@ export function startLossReview(options: LossReviewOptions): LossReview {
         needsReview === true && epoch !== null ? [epoch] : [],
       );
       if (epochs.length === 0) return { epochs };
-      return (await historyRecorder.recordReview({ ...request, person, epochs })) ? { epochs } : STORE_SILENT;
+      return (await historyRecorder.recordReview({ ...request, person, epochs }))
+        ? { epochs }
+        : WRITE_UNCONFIRMED;
     },
     unreviewed: () => unreviewed,
     async run() {

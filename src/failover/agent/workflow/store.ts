@@ -10,6 +10,7 @@ import { entriesToPrune } from "../store/history.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseWorkflowRecord } from "./record.ts";
 import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "../store/state-records.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
 const CONTROL_KEY = `${STATE_PREFIX}control`;
 const TIMEOUT_MS = 2_000;
@@ -25,10 +26,14 @@ export interface WorkflowStore {
   /** Returns every stored workflow that can be parsed, or null if the store did not respond. */
   all(signal: AbortSignal): Promise<readonly VersionedWorkflow[] | null>;
   /**
-   * Returns the new workflow, or an identical running one. Returns null if another is running or the outcome is
-   * unknown.
+   * Returns the new workflow, or an identical running one. Returns null if it has certainly not started, because
+   * another is running or the store did not respond.
    */
-  begin(requested: WorkflowRecord, view: ClusterView, signal: AbortSignal): Promise<WorkflowRecord | null>;
+  begin(
+    requested: WorkflowRecord,
+    view: ClusterView,
+    signal: AbortSignal,
+  ): Promise<WorkflowRecord | "unknown" | null>;
   /**
    * Returns the stored record, or null if the write was not confirmed. An ended workflow frees the slot for the next.
    */
@@ -54,7 +59,8 @@ export function openWorkflowStore(
   author: string,
   wall: () => string,
 ): WorkflowStore {
-  const withDeadline = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const withDeadline = (signal: AbortSignal) =>
+    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
   const controlOf = (view: ClusterView): ControlRecord =>
     view.control?.value ?? { paused: false, workflow: null };
   const compareControl = (view: ClusterView) => ({ key: CONTROL_KEY, revision: view.control?.revision ?? 0 });
@@ -129,6 +135,7 @@ export function openWorkflowStore(
         },
         withDeadline(signal),
       );
+      if (swapOutcome.kind === "unknown") return "unknown";
       return swapOutcome.kind === "swapped" ? started : null;
     },
     async write(workflow, record, view, signal) {

@@ -146,7 +146,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     const proof = { what: describeLoss(assessment), by: site, loss: assessment };
     const newRecord = { ...newWorkflow(id, request, AUTOMATIC_REQUESTER, null), at: 1, proofs: [proof] };
     const started = await workflowStore.begin(newRecord, view, signal);
-    if (started?.id === id) log.emit(lossEvent(assessment, from));
+    if (started !== "unknown" && started?.id === id) log.emit(lossEvent(assessment, from));
   }
   const lossMonitor = startLossMonitor({ ...options, failOver });
 

@@ -1,6 +1,7 @@
 // Decides how another agent finishes a step if the responsible site's agent is silent. It relies only on the store, so
 // that no workflow blocks later ones indefinitely.
 import { type WorkflowRecord, currentWorkflowStep } from "./advance.ts";
+import { workflowSteps, type WorkflowStepKind } from "./steps.ts";
 import { UNCLEAN_HANDOVER } from "./unclean-handover.ts";
 
 export type OrphanedStepDecision =
@@ -10,6 +11,32 @@ export type OrphanedStepDecision =
   /** The step is not specific to a site, so any agent may perform it. */
   | "any-site";
 
+const noAnswerFrom = (site: string): string => `the agent of ${site} does not answer`;
+
+/** How an unfence ends whose write the store has not confirmed. */
+export const UNFENCE_UNCONFIRMED = "the consensus store did not answer: run the command again";
+
+/** A workflow that ends after these steps leaves the cluster as it was. Only a failback begins with "reattach". */
+const PREPARATIONS: ReadonlySet<WorkflowStepKind> = new Set([
+  "restore",
+  "judge-loss",
+  "reattach",
+  "checkpoint",
+  "drain",
+  "extract-divergent",
+  "show-epochs",
+]);
+
+/** Whether a step beyond the preparations has completed, or had begun on a site that then stopped answering. */
+export function mayHaveChanged({ request, at, acting, endedBecause }: WorkflowRecord): boolean {
+  const isUnconfirmed =
+    endedBecause === UNFENCE_UNCONFIRMED ||
+    (acting !== null && endedBecause?.startsWith(noAnswerFrom(acting.by)) === true);
+  return workflowSteps(request)
+    .slice(0, isUnconfirmed ? at + 1 : at)
+    .some(({ kind }) => !PREPARATIONS.has(kind));
+}
+
 /** `newerEpoch` is the epoch that has begun since the request, or null if none has. `needsShutdown` means that the next primary needs what the application saves at shutdown. */
 export function decideOrphanedStep(
   record: WorkflowRecord,
@@ -18,7 +45,7 @@ export function decideOrphanedStep(
   needsShutdown = false,
 ): OrphanedStepDecision {
   const step = currentWorkflowStep(record);
-  const noAnswerMessage = `the agent of ${site} does not answer`;
+  const noAnswerMessage = noAnswerFrom(site);
   if (step === null) return "any-site";
   switch (step.kind) {
     case "checkpoint":
