@@ -2,17 +2,19 @@
 // sites 10 ms apart, clients and checker. Clients connect directly to the primary's site, and runs alternate.
 // Outlast uses TLS between its sites, as it does by default, and Patroni does not.
 //
-//   npm run -s bench -- patroni [--ours 7] [--default 5] [--fastest 5] [--rate 50]
+//   npm run -s bench -- patroni [--ours 7] [--default 5] [--fastest 5] [--rate 50] [--links 10/280/280]
+//
+// With --links, the sites have these round trips instead, the figures have no targets, and the results file is named after them.
 import { parseArgs } from "node:util";
 import { loadPlan } from "../src/plan/load.ts";
 import { onePeerRun, type PeerRun, providePeerPrograms } from "./patroni/one-run.ts";
 import { PATRONI_VERSION } from "./patroni/provision.ts";
-import { PEERS } from "./patroni/settings.ts";
+import { forLinks, PEERS } from "./patroni/settings.ts";
+import { clientDeadlineMs, withLinks } from "./recovery/distances.ts";
 import { oneRecoveryRun } from "./recovery/one-run.ts";
 import { PLAN_FILE, recoveryTools } from "./recovery/workload.ts";
 import { type Bar, medianOfAll, report, reported, timeBar } from "./report.ts";
 
-const DEADLINE_MS = 200;
 const OUTLAST_NAME = "Outlast";
 const { values } = parseArgs({
   args: process.argv.slice(2),
@@ -21,6 +23,7 @@ const { values } = parseArgs({
     default: { type: "string", default: "5" },
     fastest: { type: "string", default: "5" },
     rate: { type: "string", default: "50" },
+    links: { type: "string" },
   },
 });
 const wanted: Readonly<Record<string, number>> = {
@@ -31,7 +34,10 @@ const wanted: Readonly<Record<string, number>> = {
 const printLine = (line: string) => void process.stderr.write(`${line}\n`);
 const signal = new AbortController().signal;
 
-const plan = await loadPlan(PLAN_FILE);
+const { links } = values;
+const plan = links === undefined ? await loadPlan(PLAN_FILE) : withLinks(await loadPlan(PLAN_FILE), links);
+const deadlineMs = clientDeadlineMs(plan);
+const peerSettings = PEERS.map((peer) => forLinks(peer, plan));
 const securedPlan = {
   ...plan,
   certificates: "required",
@@ -42,7 +48,7 @@ const programs = await providePeerPrograms(plan, signal);
 
 const runs: PeerRun[] = [];
 for (let round = 0; round < Math.max(...Object.values(wanted)); round += 1) {
-  const load = { ratePerSecond: Number(values.rate), deadlineMs: DEADLINE_MS, seed: 5_000 + round };
+  const load = { ratePerSecond: Number(values.rate), deadlineMs, seed: 5_000 + round };
   const outlastOptions = {
     plan: securedPlan,
     fault: "lose-site",
@@ -54,7 +60,7 @@ for (let round = 0; round < Math.max(...Object.values(wanted)); round += 1) {
   const starts: Readonly<Record<string, () => Promise<PeerRun>>> = {
     [OUTLAST_NAME]: async () => ({ settings: OUTLAST_NAME, ...(await oneRecoveryRun(outlastOptions)) }),
     ...Object.fromEntries(
-      PEERS.map((peer) => [peer.name, () => onePeerRun(plan, peer, programs, tools, load, signal)]),
+      peerSettings.map((peer) => [peer.name, () => onePeerRun(plan, peer, programs, tools, load, signal)]),
     ),
   };
   for (const [name, start] of Object.entries(starts)) {
@@ -78,7 +84,7 @@ const peers = PEERS.flatMap(({ name }): Bar[] => {
   const peerMedian = medianOfAll(allOf(name));
   const times =
     peerMedian === null || outlastMedian === null ? null : Math.round((peerMedian / outlastMedian) * 10) / 10;
-  const limit = TIMES_BARS[name];
+  const limit = links === undefined ? TIMES_BARS[name] : undefined;
   const bar = limit === undefined ? null : `>= ${limit}`;
   const met = limit === undefined || times === null ? null : times >= limit;
   return [
@@ -99,10 +105,10 @@ bars.push(
     lost,
   ),
 );
-await report("patroni", bars, {
+await report(links === undefined ? "patroni" : `patroni-${links.replaceAll("/", "-")}`, bars, {
   ratePerSecond: Number(values.rate),
-  deadlineMs: DEADLINE_MS,
-  settings: PEERS,
+  deadlineMs,
+  settings: peerSettings,
   runs,
 });
 process.exit();

@@ -3,6 +3,7 @@
 // retry_timeout 10; the minimums are ttl 20, loop_wait 1, retry_timeout 3), "Replication modes" (synchronous_mode,
 // quorum commit) and "YAML configuration"; etcd's "Tuning" for the heartbeat and election timeout at 10 ms.
 import { dirname } from "node:path";
+import { longestRoundTripMs, type Plan } from "../../src/core/plan/plan.ts";
 import type { EngineInstallation } from "../../src/engines/contracts/engine.ts";
 import { asUnprivilegedUser } from "../../src/platform/linux/unprivileged-user.ts";
 import { LAB_DIRECTORY } from "../../src/verify/lab/disks/disks.ts";
@@ -50,6 +51,20 @@ export const PEERS: readonly PeerSettings[] = [
     etcd: { heartbeatMs: 50, electionMs: 300 },
   },
 ];
+
+/**
+ * Between distant sites, etcd's election timeout must be at least five round trips, as in Outlast's store, and Patroni's
+ * retry_timeout must outlast an election. Patroni requires loop_wait + 2 * retry_timeout <= ttl.
+ */
+export function forLinks(settings: PeerSettings, plan: Pick<Plan, "links">): PeerSettings {
+  const roundTripMs = longestRoundTripMs(plan);
+  if (settings.etcd.electionMs >= 5 * roundTripMs) return settings;
+  return {
+    ...settings,
+    dcs: { ...settings.dcs, retry_timeout: Math.max(9, Number(settings.dcs["retry_timeout"])) },
+    etcd: { heartbeatMs: roundTripMs, electionMs: 5 * roundTripMs },
+  };
+}
 
 export interface PeerPrograms {
   readonly etcd: EngineInstallation;

@@ -34,7 +34,7 @@ async function connected<T>(database: string, use: (client: pg.Client) => Promis
 }
 
 const queryStatus = (address: string): Promise<unknown> =>
-  fetch(`http://${address}:${REST_PORT}/patroni`, { signal: AbortSignal.timeout(1_000) }).then(
+  fetch(`http://${address}:${REST_PORT}/patroni`, { signal: AbortSignal.timeout(2_000) }).then(
     (answer) => answer.json(),
     () => null, // no response is a result too
   );

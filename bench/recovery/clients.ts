@@ -44,7 +44,7 @@ export async function startClients(
     seed: load.seed,
     ramp: rampMs,
     "origin-ns": originNs,
-    "max-duration": 300,
+    "max-duration": 900,
   };
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
   for (const host of hosts)

@@ -13,6 +13,7 @@ import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
 import { type ClientLoad, type SeenByClients, seenByClients, startClients } from "./clients.ts";
 import type { Ballast } from "../ballast.ts";
 import { newestEpoch, startWorkload, type Workload } from "./workload.ts";
+import { linkTimeoutMs, planDelay } from "../../src/core/failover/link-timings.ts";
 
 /**
  * `cut-off-with-leader` first moves the store's leader to the primary's site. `lose-store-leader` moves it to a
@@ -90,7 +91,7 @@ export async function oneRecoveryRun(request: RecoveryRequest): Promise<Recovery
     await processes.beginRole(observer, "ballast", String(WAL_MB_PER_SECOND), ...addresses);
   const clients = await startClients(lab, processes, workload.clients, load, WARM_UP_MS / 2);
   // Vary the time of the fault relative to the lease renewals.
-  await clock.sleep(WARM_UP_MS + (load.seed % 7) * 23, signal);
+  await clock.sleep(linkTimeoutMs(WARM_UP_MS, "command", planDelay(plan)) + (load.seed % 7) * 23, signal);
   const primary = await workload.protectedPrimary();
   const others = sites.filter((site) => site !== primary);
   const target = fault === "lose-store-leader" ? (others[0] ?? primary) : primary;
@@ -116,7 +117,7 @@ export async function oneRecoveryRun(request: RecoveryRequest): Promise<Recovery
     await clock.sleep(SERVES_FOR_MS, signal);
     lostNext = await lose(workload, "lose-site", next);
   }
-  await clock.sleep(STEADY_MS, signal);
+  await clock.sleep(linkTimeoutMs(STEADY_MS, "session", planDelay(plan)), signal);
   const promotions = (await newestEpoch(workload)) - epochBefore;
   const operations = await clients.stop();
   const served = next ?? (target === primary ? undefined : primary);

@@ -8,10 +8,11 @@
 //   node site-role.ts plain MEMBER ADDRESS restarts the engine of that directory at ADDRESS, without the fence
 import { readFile, writeFile } from "node:fs/promises";
 import pg from "pg";
-import { PORTS } from "../../src/core/plan/plan.ts";
+import { type Plan, PORTS } from "../../src/core/plan/plan.ts";
 import { POSTGRESQL_PORTS } from "../../src/engines/postgresql/ports.ts";
 import { postmasterPid } from "../../src/engines/postgresql/data/control-data.ts";
 import { postgresqlEngineClient } from "../../src/engines/postgresql/client.ts";
+import { mariadbEngineClient } from "../../src/engines/mariadb/client.ts";
 import { postgresqlLayout } from "../../src/engines/postgresql/layout.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { loadTlsIdentity } from "../../src/platform/certificates/load-identity.ts";
@@ -26,6 +27,7 @@ import { runCommandOk, startProcess } from "../../src/platform/runtime/process.t
 import { until } from "../../test/support/until.ts";
 import { APPLICATION, weighDown } from "../ballast.ts";
 import { leadAt, watchLeader } from "./store-leader.ts";
+import { linkTimeoutMs, planDelay } from "../../src/core/failover/link-timings.ts";
 
 const [action, ...addresses] = process.argv.slice(2);
 const printLine = (value: unknown) => process.stdout.write(`${JSON.stringify(value)}\n`);
@@ -34,15 +36,21 @@ const POLL_MS = 50;
 const SERVES_WITHIN_MS = 30_000;
 const PAGE = 20_000;
 
-const queryStatus = (address: string): Promise<unknown> =>
-  requestJsonBody(`${componentUrl(address, PORTS.agent)}/v1/status`, AbortSignal.timeout(500)).catch(
+const queryStatus = (address: string, timeoutMs: number): Promise<unknown> =>
+  requestJsonBody(`${componentUrl(address, PORTS.agent)}/v1/status`, AbortSignal.timeout(timeoutMs)).catch(
     () => null, // no response is a result too
   );
 
+async function loadLabIdentity(): Promise<Plan> {
+  const plan = await loadPlan(LAB_PLAN_FILE);
+  await loadTlsIdentity(plan, { certificates: LAB_CERTIFICATES }, null, systemClock);
+  return plan;
+}
+
 async function statuses(): Promise<never> {
-  await loadTlsIdentity(await loadPlan(LAB_PLAN_FILE), { certificates: LAB_CERTIFICATES }, null, systemClock);
+  const timeoutMs = linkTimeoutMs(500, "request", planDelay(await loadLabIdentity()));
   for (;;) {
-    const answers = await Promise.all(addresses.map(queryStatus));
+    const answers = await Promise.all(addresses.map((address) => queryStatus(address, timeoutMs)));
     printLine(Object.fromEntries(addresses.map((one, at) => [one, answers[at]])));
     await systemClock.sleep(PAUSE_MS);
   }
@@ -50,8 +58,10 @@ async function statuses(): Promise<never> {
 
 async function journal(): Promise<void> {
   const [address = "", name = ""] = addresses;
-  const passwordFile = labPasswordFiles(await loadPlan(LAB_PLAN_FILE))(name);
-  await using client = postgresqlEngineClient({ name, address }, { passwordFile });
+  const plan = await loadPlan(LAB_PLAN_FILE);
+  const passwordFile = labPasswordFiles(plan)(name);
+  const engineClient = plan.workload.engine === "mariadb" ? mariadbEngineClient : postgresqlEngineClient;
+  await using client = engineClient({ name, address }, { passwordFile });
   const keys: string[] = [];
   let after: string | null = null;
   do {
@@ -65,6 +75,7 @@ async function journal(): Promise<void> {
 
 async function lead(): Promise<void> {
   const [target = ""] = addresses;
+  await loadLabIdentity();
   if (!(await leadAt(addresses, 50, (refused) => printLine({ refused }))))
     throw new Error(`the store's leader did not come to ${target}`);
   printLine({ leader: target });

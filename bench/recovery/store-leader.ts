@@ -6,6 +6,8 @@ import { systemClock } from "../../src/platform/runtime/clock.ts";
 
 const PAUSE_MS = 150;
 const POLL_MS = 4;
+/** Allows for a TLS handshake between continents. */
+const STATUS_TIMEOUT_MS = 2_000;
 
 interface StoreStatus {
   readonly member: bigint;
@@ -35,7 +37,7 @@ async function storeStatus(address: string, connect: StoreConnector): Promise<St
 }
 
 async function askStatus(etcd: EtcdClient): Promise<StoreStatus | null> {
-  const signal = AbortSignal.timeout(1_000);
+  const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
   const status = await etcd.call(Maintenance.method.status, {}, { signal, readOnly: true });
   const member = status.kind === "done" ? status.value.header?.memberId : undefined;
   if (status.kind !== "done" || member === undefined) return null;
@@ -71,7 +73,7 @@ export async function leadAt(
     const from = addresses[statuses.findIndex(leads)];
     if (from !== undefined && own != null) {
       await using etcd = await connect(from);
-      const signal = AbortSignal.timeout(2_000);
+      const signal = AbortSignal.timeout(2 * STATUS_TIMEOUT_MS);
       const moved = await etcd.call(Maintenance.method.moveLeader, { targetID: own.member }, { signal });
       if (moved.kind !== "done") refused(moved.failure.what);
     }

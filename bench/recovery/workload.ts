@@ -2,7 +2,7 @@
 import { fileURLToPath } from "node:url";
 import type { AgentStatus } from "../../src/core/api/agent.ts";
 import { newJoinToken } from "../../src/platform/certificates/join-token.ts";
-import { LAB_JOIN_TOKEN } from "../../src/verify/lab/lab-config.ts";
+import { LAB_JOIN_TOKEN, labConfig } from "../../src/verify/lab/lab-config.ts";
 import { LAB_CERTIFICATES } from "../../src/verify/sessions/open-lab.ts";
 import { CERTIFICATES_VARIABLE, defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
 import { orThrow } from "../../src/core/outcome.ts";
@@ -40,7 +40,7 @@ export interface Workload extends AsyncDisposable {
   readonly observer: LabHost;
   readonly processes: LabProcesses;
   statuses(): Promise<Statuses>;
-  /** Returns the primary once all other sites are streaming synchronous standbys. Throws after 4 minutes. */
+  /** Returns the primary once all other sites are streaming standbys, and synchronous if the plan is. Throws after 4 minutes. */
   protectedPrimary(): Promise<LabHost>;
   /** Returns every key in the site's engine, even if its fence is closed. */
   keysAt(site: LabHost): Promise<Set<string>>;
@@ -53,6 +53,8 @@ export interface WorkloadOptions {
   readonly signal: AbortSignal;
   /** If false, a killed agent is not restarted. */
   readonly serviced?: boolean;
+  /** Also runs the front-ends, DNS servers and gateways, as `outlast lab up` does. */
+  readonly hasBalancers?: boolean;
 }
 
 export async function recoveryTools(signal: AbortSignal): Promise<SystemTools> {
@@ -69,7 +71,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
   if (observer === undefined) throw new RangeError("a plan without client regions");
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(
-    await startLab(labOf(topology, sites, options), {
+    await startLab(options.hasBalancers === true ? completeLabOf(options) : labOf(topology, sites, options), {
       detached: false,
       toolDirectories: toolDirectories(tools),
       path: process.env["PATH"] ?? "",
@@ -92,7 +94,9 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
       const untilMs = clock.nowMs() + READY_WITHIN_MS;
       for (;;) {
         const now = await statuses();
-        const serving = sites.find(({ address }) => isProtected(now[address] ?? null, sites.length - 1));
+        const serving = sites.find(({ address }) =>
+          isProtected(now[address] ?? null, sites.length - 1, plan.strategy.acknowledgements !== 0),
+        );
         if (serving !== undefined) return serving;
         if (clock.nowMs() > untilMs || signal.aborted)
           throw new Error(`nobody serves, protected, within 4 minutes: ${JSON.stringify(now)}`);
@@ -118,11 +122,28 @@ export async function newestEpoch({ statuses }: Workload): Promise<number> {
   return Math.max(...epochs);
 }
 
-function isProtected(status: AgentStatus | null, others: number): boolean {
+function isProtected(status: AgentStatus | null, others: number, isSynchronous: boolean): boolean {
   const { fenceOpenFor, standbys = [], primaryship: primaryTerm } = status?.recovery ?? {};
   const streaming = standbys.filter(({ state }) => state === "streaming").length;
-  return fenceOpenFor != null && streaming === others && primaryTerm?.standbys.length === others;
+  return (
+    fenceOpenFor != null &&
+    streaming === others &&
+    (!isSynchronous || primaryTerm?.standbys.length === others)
+  );
 }
+
+const completeLabOf = ({ plan, seed }: WorkloadOptions): LabConfig =>
+  labConfig(plan, {
+    name: `recovery-${newId().slice(0, 6)}`,
+    seed,
+    formatPlan,
+    outlast: outlastCommand,
+    links: "relay",
+    disks: "memory",
+    token: newId(),
+    joinToken: newJoinToken(plan.name),
+    agentArguments: [],
+  });
 
 function labOf(
   topology: LabTopology<Plan>,
