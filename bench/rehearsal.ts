@@ -1,7 +1,7 @@
 // Compares `outlast restore` and a whole `outlast rehearse` of a dump with the command that a user would type on a default server. The order
 // of the three rotates. The peer's server is already running, while Outlast's times include creating one, and the rehearsal's also the
 // verification, the report and the removal of the copy. Only the largest size has limits, because the start-up dominates a small one.
-//   npm run -s bench -- rehearsal [--sizes 70,700] [--runs 3] [--only postgresql-archive]
+//   npm run -s bench -- rehearsal [--engine postgresql] [--sizes 70,700] [--runs 3]
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,16 +28,16 @@ const { values } = parseArgs({
   options: {
     sizes: { type: "string", default: "70,700" },
     runs: { type: "string", default: "3" },
-    only: { type: "string", default: "" },
+    engine: { type: "string", default: "postgresql" },
   },
 });
 const sizes = values.sizes
   .split(",")
   .map(Number)
   .toSorted((a, b) => a - b);
-const subjects = SUBJECTS.filter(({ name }) => name.startsWith(values.only));
+const subjects = SUBJECTS.filter(({ name }) => name.startsWith(`${values.engine}-`));
 if (subjects.length === 0)
-  throw new RangeError(`--only takes one of ${SUBJECTS.map(({ name }) => name).join(", ")}`);
+  throw new RangeError("--engine takes postgresql, mariadb, mysql, mongodb or sqlite");
 const signal = interruptSignal();
 await using cleanup = new AsyncDisposableStack();
 const root = cleanup.adopt(await mkdtemp(join(tmpdir(), "outlast-bench-rehearsal-")), removeTree);
@@ -171,4 +171,4 @@ for (const subject of subjects) {
     smallest ??= runs;
   }
 }
-await report("rehearsal", bars, versions);
+await report(`rehearsal-${values.engine}`, bars, versions);
