@@ -8,7 +8,7 @@ import { OutlastError, usageError } from "../../core/outcome.ts";
 import { type Problem, warning } from "../../core/problem.ts";
 import { rehearsalDriverFor } from "../../engines/table.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
-import { syncFileSystem } from "../../platform/runtime/files/syncfs.ts";
+import { syncFileSystem, syncWhileWriting } from "../../platform/runtime/files/syncfs.ts";
 import { claimRestoreDirectory } from "../../storage/backup/restore/target-directory.ts";
 import { isCausedByHost } from "./blame.ts";
 import { dataDirectoryOf } from "./environment.ts";
@@ -69,7 +69,11 @@ async function load(spec: RehearsalSpec, context: RehearsalContext, stop: AbortC
       journal,
       context,
     );
-    await restoreSource(source, { ...steps, isDurable: true });
+    await syncWhileWriting(
+      context.directory,
+      context.signal,
+      restoreSource(source, { ...steps, isDurable: true }),
+    );
   }
   const loaded = dataDirectoryOf(workspace.directory, source.spec.name);
   for (const name of await listDirectory(loaded))

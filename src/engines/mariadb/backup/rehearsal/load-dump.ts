@@ -28,6 +28,9 @@ const BUFFER_POOL_MAX_BYTES = 4_096 * MIB;
 /** The default of max_allowed_packet in MariaDB. */
 const PACKET_DEFAULT_BYTES = 16 * MIB;
 
+/** It lasts, but a copy of MySQL is never used in production. MariaDB, and MySQL before 8.0.21, read it as a comment. */
+const DISABLE_MYSQL_REDO_LOG = "/*!80021 ALTER INSTANCE DISABLE INNODB REDO_LOG */";
+
 interface Load {
   readonly product: ServerProduct;
   readonly task: DumpLoadTask;
@@ -145,6 +148,7 @@ async function loadServer(
   const accounts = await server.query("SELECT CONCAT('`', User, '`@`', Host, '`') AS name FROM mysql.user");
   const facts = newScriptFacts(accounts.map(({ name }) => String(name)));
   const problems: Problem[] = [];
+  await server.query(DISABLE_MYSQL_REDO_LOG);
   for (const part of [task, ...(task.following ?? [])])
     problems.push(...(await loadScript(part, { product, task, server, series, facts, signal })));
   const undumped = [...facts.definedTables].filter((table) => !facts.dumpedTables.has(table));

@@ -33,6 +33,7 @@ const INITIALISE_WITHIN_MS = 600_000;
 const WITHOUT_SYNC: MariadbServerSettings = {
   "innodb-doublewrite": "OFF",
   "loose-innodb-flush-method": "nosync",
+  "innodb-flush-log-at-trx-commit": "0",
 };
 const MARIADB_WITHOUT_SYNC: MariadbServerSettings = { ...WITHOUT_SYNC, "loose-debug-no-sync": "ON" };
 
@@ -70,7 +71,12 @@ export const MYSQL_PRODUCT: ServerProduct = {
     ];
     await runCommandOk(asUnprivilegedUser(argv, dataDirectory), { signal, timeoutMs: INITIALISE_WITHIN_MS });
   },
-  bulkSettings: { ...WITHOUT_SYNC, "performance-schema": "OFF", "loose-auto-generate-certs": "OFF" },
+  bulkSettings: {
+    ...WITHOUT_SYNC,
+    "performance-schema": "OFF",
+    "loose-auto-generate-certs": "OFF",
+    "loose-innodb-log-writer-threads": "OFF",
+  },
   dumpSettings: {
     "loose-skip-log-bin": "ON",
     "loose-mysqlx": "OFF",

@@ -1,10 +1,9 @@
-// Loads the dumps of one backup into a new PostgreSQL cluster. Nothing is synced before the end, and the bulk settings are never stored.
+// Loads the dumps of one backup into a new PostgreSQL cluster. Nothing is synced, and the bulk settings are never stored.
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
 import { clearDirectory, readText, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
-import { syncWhileWriting } from "../../../../platform/runtime/files/syncfs.ts";
 import { usableMemoryBytes } from "../../../../platform/linux/memory.ts";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import { SCAN_WITHIN_MS } from "../../../backup/dump-file.ts";
@@ -43,28 +42,30 @@ function bulkSettings() {
     wal_init_zero: "off",
     max_wal_senders: "0",
     checkpoint_timeout: "1d",
+    autovacuum: "off",
     max_locks_per_transaction: "512",
     maintenance_work_mem: `${sortMB}MB`,
     jit: "off", // a downloaded server lacks LLVM
   };
 }
 
-const initdb = async (
-  { programs, dataDirectory }: DumpLoadTask,
-  options: readonly string[],
-  signal: AbortSignal,
-) =>
+const INITDB_OPTIONS = ["-U", SUPERUSER, "--locale=C.UTF-8", "--auth=reject", "--no-sync"];
+
+const initdb = async ({ programs, dataDirectory }: DumpLoadTask, signal: AbortSignal) =>
   await runCommandOk(
     await withLocales(
       dataDirectory,
-      asUnprivilegedUser([programs["initdb"] ?? "initdb", "-D", dataDirectory, ...options], dataDirectory),
+      asUnprivilegedUser(
+        [programs["initdb"] ?? "initdb", "-D", dataDirectory, ...INITDB_OPTIONS],
+        dataDirectory,
+      ),
     ),
     { signal, timeoutMs: SCAN_WITHIN_MS },
   );
 
 async function loadCluster(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump> {
   const { programs, dataDirectory: directory, user } = task;
-  await initdb(task, ["-U", SUPERUSER, "--locale=C.UTF-8", "--auth=reject", "--no-sync"], signal);
+  await initdb(task, signal);
   const serverVersion = Number.parseInt((await readText(join(directory, "PG_VERSION"))) ?? "", 10);
   return await withServerDirectory(directory, async (socketDirectory) => {
     const spec = { directory, signal, programs, walDirectory: null, admin: SUPERUSER };
@@ -145,14 +146,7 @@ async function loadWithLocales(task: DumpLoadTask, signal: AbortSignal): Promise
 }
 
 export async function loadPostgresqlDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump> {
-  const loading =
-    task.header.format === "physical" ? loadBaseBackup(task, signal) : loadWithLocales(task, signal);
-  if (task.isDurable === true) {
-    const loaded = await syncWhileWriting(task.dataDirectory, signal, loading);
-    await initdb(task, ["--sync-only"], signal);
-    return loaded;
-  }
-  const loaded = await loading;
+  const loaded = await (task.header.format === "physical" ? loadBaseBackup : loadWithLocales)(task, signal);
   const locales = (await generatedLocales(task.dataDirectory)).map((name) => `the locale ${name}`);
   return { ...loaded, additions: [...locales, ...loaded.additions] };
 }
