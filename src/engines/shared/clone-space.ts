@@ -17,9 +17,9 @@ export const keptDirectoryOf = (memberDirectory: string, label: string): string 
   `${memberDirectory}-before-${label.replaceAll(":", "-")}`;
 
 /** Returns the earlier data directories that the agent has set aside, because they may hold writes that no other site has. */
-export async function listKeptDirectories(memberDirectory: string): Promise<string[]> {
+export async function listKeptDirectories(memberDirectory: string, list = listDirectory): Promise<string[]> {
   const parent = dirname(memberDirectory);
-  return (await listDirectory(parent))
+  return (await list(parent))
     .filter((name) => name.startsWith(keptDirectoryOf(basename(memberDirectory), "")))
     .map((name) => join(parent, name));
 }

@@ -1,14 +1,16 @@
 // Measures the round trip to every other site with one connection a second, and reports deviations from the plan. A
 // refused connection also takes one round trip. Timeouts are ignored, because peers and balancers detect partitions.
-import { connect } from "node:net";
 import { linkBetween, type Plan, PORTS } from "../../core/plan/plan.ts";
 import { linkProblems } from "../../core/failover/link-problems.ts";
 import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
 import type { ProblemBoard } from "./readiness/problem-board.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { CONNECTION_REFUSED } from "../../platform/protocols/tcp/port-probe.ts";
+import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
 import { linkTimeoutMs, planDelay } from "../../core/failover/link-timings.ts";
+import { currentHost } from "../host.ts";
 
 const INTERVAL_MS = 1_000;
 const TIMEOUT_MS = 1_000;
@@ -112,27 +114,17 @@ export async function monitorLinks(options: LinkMonitorOptions, signal: AbortSig
 }
 
 /** Returns the round trip in ms, or null if there was no response in time. */
-function roundTrip(
+async function roundTrip(
   host: string,
   timeoutMs: number,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | null> {
-  return new Promise((resolve) => {
-    const startedAtMs = clock.nowMs();
-    const socket = connect({ host, port: PORTS.agent });
-    const settle = (tookMs: number | null) => {
-      socket.destroy();
-      clearTimeout(timer);
-      signal.removeEventListener("abort", giveUp);
-      resolve(tookMs);
-    };
-    const giveUp = () => settle(null);
-    const timer = setTimeout(giveUp, timeoutMs);
-    signal.addEventListener("abort", giveUp, { once: true });
-    socket.once("connect", () => settle(clock.nowMs() - startedAtMs));
-    socket.once("error", ({ code }: NodeJS.ErrnoException) =>
-      settle(code === "ECONNREFUSED" ? clock.nowMs() - startedAtMs : null),
-    );
-  });
+  const startedAtMs = clock.nowMs();
+  const result = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
+    currentHost().probeConnection(host, PORTS.agent, timeoutSignal),
+  );
+  const hasResponded =
+    result.kind === "unreachable" ? result.cause === CONNECTION_REFUSED : result.kind === "connected";
+  return hasResponded ? clock.nowMs() - startedAtMs : null;
 }

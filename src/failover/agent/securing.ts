@@ -15,12 +15,13 @@ import type { EtcdPorts } from "../../engines/etcd/ports.ts";
 import { sharedAgentToken } from "../../platform/certificates/join-token.ts";
 import { recordStage } from "../../platform/certificates/stage-file.ts";
 import { setTlsStage, tlsStage } from "../../platform/certificates/tls-identity.ts";
-import type { Clock } from "../../platform/runtime/clock.ts";
-import { OWNER_ONLY, readText, writeFileAtomic } from "../../platform/runtime/files/files.ts";
+import { abortAfter, type Clock } from "../../platform/runtime/clock.ts";
+import { OWNER_ONLY } from "../../platform/runtime/files/files.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { serialQueue } from "../../platform/runtime/serial-queue.ts";
-import { MEMBER_STOP_GRACE_MS, memberProcess } from "./member/process.ts";
+import { MEMBER_STOP_GRACE_MS } from "./member/process.ts";
 import type { ConsensusMember } from "./member/consensus-member.ts";
+import { currentHost } from "../host.ts";
 
 interface Voter {
   readonly name: string;
@@ -72,13 +73,13 @@ export function siteSecuring(options: SecuringOptions): Securing {
   const serially = serialQueue();
 
   async function hasCurrentListeners(pid: number): Promise<boolean> {
-    const argv = ((await readText(`/proc/${pid}/cmdline`)) ?? "").split("\0");
+    const argv = ((await currentHost().readText(`/proc/${pid}/cmdline`)) ?? "").split("\0");
     return etcdListenArguments(self, etcd.ports).every((argument) => argv.includes(argument));
   }
 
   async function replaceAgentToken(): Promise<void> {
     const token = sharedAgentToken();
-    await writeFileAtomic(
+    await currentHost().writeFileAtomic(
       options.tokenFileOverride ?? join(dataDirectory, "token"),
       `${token}\n`,
       OWNER_ONLY,
@@ -101,7 +102,7 @@ export function siteSecuring(options: SecuringOptions): Securing {
     }
     const { pid } = etcd.member.status();
     if (pid === null || (await hasCurrentListeners(pid))) return;
-    const running = await memberProcess({ dataDirectory: etcd.directory, clock }).attach();
+    const running = await currentHost().memberProcess({ dataDirectory: etcd.directory, clock }).attach();
     // The member's supervisor starts it again, with the listeners of this stage.
     await running?.stop(MEMBER_STOP_GRACE_MS);
   }
@@ -120,10 +121,10 @@ export function siteSecuring(options: SecuringOptions): Securing {
     advance: (request) =>
       serially(async () => {
         const { stage } = request;
-        if (stage !== undefined) await enter(stage, AbortSignal.timeout(STEP_TIMEOUT_MS));
+        if (stage !== undefined) await enter(stage, abortAfter(STEP_TIMEOUT_MS));
         return {
           stage: tlsStage(),
-          obstacle: await obstacle(request, AbortSignal.timeout(STEP_TIMEOUT_MS)),
+          obstacle: await obstacle(request, abortAfter(STEP_TIMEOUT_MS)),
           isPrimary: engine?.isPrimary() ?? false,
         };
       }),

@@ -3,8 +3,6 @@
 // serves, and writes nothing to the store.
 import { join } from "node:path";
 import { dataSites, type Plan } from "../../core/plan/plan.ts";
-import { makeDirectory } from "../../platform/runtime/files/files.ts";
-import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import { factAgesMs, type FactAges, statusFacts, updateFactAges } from "./api/fact-ages.ts";
 import { startGenerationMonitor } from "./forced-recovery/monitor.ts";
 import { isStoreUp } from "./forced-recovery/refusal.ts";
@@ -30,6 +28,7 @@ import {
   type WitnessObservations,
   witnessStatus,
 } from "./witness-status.ts";
+import { currentHost } from "../host.ts";
 
 export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   FailoverAgentOptions,
@@ -62,8 +61,8 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const stop = new AbortController();
   await using stack = new AsyncDisposableStack();
 
-  await makeDirectory(dataDirectory);
-  const lock = await tryFileLock(join(dataDirectory, "lock"));
+  await currentHost().makeDirectory(dataDirectory);
+  const lock = await currentHost().tryFileLock(join(dataDirectory, "lock"));
   if (lock === null) throw dataDirectoryLocked(dataDirectory);
   stack.defer(() => lock.close());
   const { storeMember, storeClient, peerStores, storeFilter } = stack.use(

@@ -30,9 +30,10 @@ import {
   standbyPortProblems,
 } from "./observations.ts";
 import { type ObserverOptions, observeSite } from "./observer.ts";
-import { loadServiceProbe, PROBE_INTERVAL_MS } from "./service-probe.ts";
+import { PROBE_INTERVAL_MS } from "./service-probe.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { newCheckErrors } from "./check-errors.ts";
+import { currentHost } from "../host.ts";
 
 export interface ClientPathOptions {
   readonly plan: Plan;
@@ -88,7 +89,7 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     kind === "gateway" || peers.some((peer) => peer.name === name);
   const servedTarget = (service: ClientService) => servedPorts().find((each) => each.service === service);
   const targets = (): ProbeTarget[] => [standby?.writePort() ?? [], servedPorts()].flat();
-  const probe = await loadServiceProbe(plan, { passwordFile: engine?.passwordFile });
+  const probe = await currentHost().loadServiceProbe(plan, { passwordFile: engine?.passwordFile });
   const localProbes = new Map(
     (engine === null ? [] : FENCED_SERVICES).map((service) => [
       service as ClientService,

@@ -5,9 +5,9 @@ import * as z from "zod";
 import { clientServiceSchema, probeReportSchema } from "../../core/api/client-path.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { orDiskFailure } from "../../platform/runtime/files/disk-failure.ts";
-import { readText, writeFileAtomic } from "../../platform/runtime/files/files.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { serialQueue } from "../../platform/runtime/serial-queue.ts";
+import { currentHost } from "../host.ts";
 
 const historySchema = z.object({
   version: z.literal(1),
@@ -40,7 +40,7 @@ export async function openProbeHistory(
   log: Pick<Log, "warning">,
 ): Promise<ProbeHistoryFile> {
   const file = join(dataDirectory, "client-path.json");
-  let lastWritten = (await readText(file)) ?? format(EMPTY);
+  let lastWritten = (await currentHost().readText(file)) ?? format(EMPTY);
   const stored = parseJsonOrNull(lastWritten);
   if (z.object({ version: z.int().gt(1) }).safeParse(stored).success) {
     log.warning(`${file} is from a later release, and is neither read nor changed`);
@@ -59,7 +59,7 @@ export async function openProbeHistory(
       enqueue(async () => {
         const text = format(history);
         if (text === lastWritten) return;
-        const outcome = await orDiskFailure(writeFileAtomic(file, text));
+        const outcome = await orDiskFailure(currentHost().writeFileAtomic(file, text));
         if (outcome.kind === "done") lastWritten = text;
         else if (!hasFailed) log.warning(`cannot write ${file}: ${outcome.failure.what}`);
         hasFailed = outcome.kind !== "done";

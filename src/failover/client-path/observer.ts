@@ -15,21 +15,14 @@ import {
 } from "../../core/api/client-path.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
-import {
-  requestErrorMessage,
-  requestJson,
-  singleConnectionAgent,
-} from "../../platform/protocols/http/client.ts";
+import { requestErrorMessage, singleConnectionAgent } from "../../platform/protocols/http/client.ts";
 import { probeHalfOpen } from "../../platform/protocols/tcp/half-open-probe.ts";
-import {
-  CONNECTION_REFUSED,
-  type PortProbeResult,
-  probeConnection,
-} from "../../platform/protocols/tcp/port-probe.ts";
+import { CONNECTION_REFUSED, type PortProbeResult } from "../../platform/protocols/tcp/port-probe.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { PROBE_INTERVAL_MS, PROBE_RETRY_MS, PROBE_TIMEOUT_MS, type ServiceProbe } from "./service-probe.ts";
+import { currentHost } from "../host.ts";
 
 export interface ObserverOptions {
   readonly observer: ProbeReport["observer"];
@@ -71,7 +64,7 @@ export async function observeSite(
     const { service, port, epoch, isFenced } = target;
     if (isFenced === true) {
       const result = await withTimeout(PROBE_TIMEOUT_MS, signal, (timeoutSignal) =>
-        probeConnection(site.address, port, timeoutSignal),
+        currentHost().probeConnection(site.address, port, timeoutSignal),
       );
       // The site has been promoted meanwhile, or a proxy has answered for it.
       return result.kind === "connected" ? { kind: "inconclusive" } : result;
@@ -108,7 +101,7 @@ export async function observeSite(
         agent = singleConnectionAgent(url);
       }
       try {
-        const { body } = await requestJson(
+        const { body } = await currentHost().requestJson(
           url,
           timeoutSignal,
           { observer, results, checkError, ...findings?.() },

@@ -6,7 +6,7 @@ import { addressedSites } from "../../core/plan/site-address.ts";
 import { type Gateway, type GatewayOptions, startGateway } from "../../network/balancer/gateway.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import { type ObserverOptions, observeSite } from "./observer.ts";
-import { loadServiceProbe } from "./service-probe.ts";
+import { currentHost } from "../host.ts";
 
 export function gatewayFindings(
   problem: ReturnType<Gateway["problem"]>,
@@ -32,7 +32,7 @@ export async function startProbingGateway(
   const stop = new AbortController();
   const observerOptions: ObserverOptions = {
     observer: { kind: "gateway", name },
-    probe: await loadServiceProbe(plan, null),
+    probe: await currentHost().loadServiceProbe(plan, null),
     recordResult: () => false, // A gateway is always expected to get through.
     findings: () => gatewayFindings(gateway.problem()),
     onAgentError(site, error) {

@@ -6,13 +6,15 @@ import { type ExitCode, externalCode, OutlastError } from "../../core/outcome.ts
 import { dataSites, type Plan, PORTS, type Site } from "../../core/plan/plan.ts";
 import { requireAddress } from "../../core/plan/site-address.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
-import { type JsonResponse, requestJson } from "../../platform/protocols/http/client.ts";
+import type { JsonResponse } from "../../platform/protocols/http/client.ts";
 import type {
   LossReviewRequest,
   StoreRebuildRequest,
   WorkflowRequestBody,
 } from "../../core/api/agent-workflows.ts";
 import { type LinkDelay, linkTimeoutMs } from "../../core/failover/link-timings.ts";
+import { abortAfter } from "../../platform/runtime/clock.ts";
+import { currentHost } from "../host.ts";
 
 const CALL_TIMEOUT_MS = 5_000;
 /** How long a command waits for any agent to report on a request that one has accepted. */
@@ -56,11 +58,11 @@ export async function callAgent(
   request?: AgentRequest,
   timeoutMs = CALL_TIMEOUT_MS,
 ): Promise<JsonResponse | null> {
-  const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
+  const timeoutSignal = AbortSignal.any([signal, abortAfter(timeoutMs)]);
   try {
     return request === undefined
-      ? await requestJson(baseUrl + path, timeoutSignal)
-      : await requestJson(
+      ? await currentHost().requestJson(baseUrl + path, timeoutSignal)
+      : await currentHost().requestJson(
           baseUrl + path,
           timeoutSignal,
           request.payload,

@@ -8,7 +8,7 @@ import {
   reportedProblemOf,
 } from "../../core/api/agent.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import {
   agentClientError,
   agentRefusalError,

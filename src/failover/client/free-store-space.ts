@@ -6,7 +6,7 @@ import { freeEtcdSpace } from "../../engines/etcd/cluster/free-space.ts";
 import { readEtcdSpace } from "../../engines/etcd/cluster/space.ts";
 import type { EtcdPorts } from "../../engines/etcd/ports.ts";
 import { ownUserName } from "../../platform/certificates/client-authorization.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import { buildWorkloadStatus } from "../status/aggregate.ts";
 import { querySites } from "./query-sites.ts";
 import type { StatusAssessment } from "../status/conditions.ts";

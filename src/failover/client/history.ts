@@ -5,10 +5,12 @@ import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { hasWorkload, type Plan, type RoutingPlan } from "../../core/plan/plan.ts";
 import { planBalancers } from "../../network/balancer/balancer-client.ts";
 import { fetchDrainHistory } from "../../network/balancer/drains/drain-history.ts";
-import { requestErrorMessage, requestJson } from "../../platform/protocols/http/client.ts";
+import { requestErrorMessage } from "../../platform/protocols/http/client.ts";
 import { agentUrl } from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { type AgentHistoryEntry, agentHistorySchema } from "../../core/api/agent-workflows.ts";
+import { abortAfter } from "../../platform/runtime/clock.ts";
+import { currentHost } from "../host.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
 
@@ -58,9 +60,9 @@ export async function fetchFailoverHistory(
   for (const site of plan.sites.filter(({ name }) => via === undefined || name === via)) {
     const url = agentUrl(site) + AGENT_ROUTES.history.path;
     try {
-      const { status, body } = await requestJson(
+      const { status, body } = await currentHost().requestJson(
         url,
-        AbortSignal.any([signal, AbortSignal.timeout(CALL_TIMEOUT_MS)]),
+        AbortSignal.any([signal, abortAfter(CALL_TIMEOUT_MS)]),
       );
       if (status === 200) return agentHistorySchema.parse(body);
       if (status === 404) return null;

@@ -4,11 +4,12 @@ import type { z } from "zod";
 import { agentStatusSchema, agentSiteReportSchema } from "../../core/api/agent.ts";
 import type { Reading } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
-import { requestJson, requestErrorMessage } from "../../platform/protocols/http/client.ts";
-import type { Clock } from "../../platform/runtime/clock.ts";
+import { requestErrorMessage } from "../../platform/protocols/http/client.ts";
+import { abortAfter, type Clock } from "../../platform/runtime/clock.ts";
 import type { SiteResponse } from "../status/site-response.ts";
 import { agentUrl } from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
+import { currentHost } from "../host.ts";
 
 export interface SiteQueryOptions {
   readonly timeoutMs: number;
@@ -39,8 +40,8 @@ async function queryAgent<T extends { readonly site: string }>(
   const sinceMs = clock.nowMs();
   const unknown = (reason: string): Reading<T> => ({ kind: "unknown", reason, sinceMs });
   try {
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
-    const response = await requestJson(url, timeoutSignal);
+    const timeoutSignal = AbortSignal.any([signal, abortAfter(timeoutMs)]);
+    const response = await currentHost().requestJson(url, timeoutSignal);
     const parsed = schema.safeParse(response.body);
     if (!parsed.success) return unknown(`unexpected response (HTTP ${response.status})`);
     if (parsed.data.site !== site)

@@ -4,7 +4,7 @@ import {
   operationResponseSchema,
   type OperationRequestBody,
 } from "../../core/api/operations.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import {
   agentClientError,
   type AgentSession,

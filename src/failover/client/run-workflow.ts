@@ -2,7 +2,7 @@
 import { isHandover } from "../state-machine/workflows/steps.ts";
 import { hasUncleanHandover, UNSAVED_STATE } from "../state-machine/workflows/unclean-handover.ts";
 import { agentStatusSchema } from "../../core/api/agent.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import {
   agentClientError,

@@ -6,7 +6,7 @@ import {
   balancerStatusText,
   balancerStatusJson,
 } from "../../network/balancer/status/format.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import { formatPlanBackupStatus } from "../../storage/backup/output/plan-backup-status.ts";
 import { statusLines } from "../status/status-lines.ts";
 import { problemJson, withJsonProblems } from "../../core/problem.ts";

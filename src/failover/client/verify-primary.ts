@@ -1,7 +1,7 @@
 // Checks, after a workflow has moved the primary, that the right site serves and that a client gets through to it.
 import { type AgentStatus, agentStatusSchema, reportedEpochOf } from "../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
-import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { scopedClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { APPLICATION_START_MS, isApplicationServing } from "../status/client-path.ts";
 import { agentClientError, type AgentSession, callAgent } from "./call-agent.ts";

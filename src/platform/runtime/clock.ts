@@ -1,4 +1,5 @@
 // The only module that reads the time. Measurements and waits use the monotonic clock; wall time is only for display.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { uptime } from "node:os";
 
 export interface Clock {
@@ -14,10 +15,18 @@ export interface Clock {
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
+/** A clock that also runs the timeouts of `abortAfter` and `withTimeout`. */
+export interface TimerClock extends Clock {
+  /** Calls `onDue` after `ms`. Returns a function that cancels the timer. */
+  setTimer(ms: number, onDue: () => void): () => void;
+  /** Like AbortSignal.timeout: the reason is a TimeoutError, and the timer does not keep the process alive. */
+  abortAfter(ms: number): AbortSignal;
+}
+
 /** About 25 days. Node.js fires a longer timer at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
-export const systemClock: Clock = {
+export const systemClock: TimerClock = {
   nowNs: () => process.hrtime.bigint(),
   nowMs: () => Number(process.hrtime.bigint()) / 1e6,
   suspendedMs: () => uptime() * 1_000 - systemClock.nowMs(),
@@ -41,4 +50,28 @@ export const systemClock: Clock = {
       wait(Math.max(0, Math.ceil(ms)));
       signal?.addEventListener("abort", finish, { once: true });
     }),
+  setTimer(ms, onDue) {
+    const timer = setTimeout(onDue, ms);
+    return () => clearTimeout(timer);
+  },
+  abortAfter: (ms) => AbortSignal.timeout(ms),
 };
+
+const clockScope = new AsyncLocalStorage<TimerClock>();
+const currentClock = (): TimerClock => clockScope.getStore() ?? systemClock;
+
+/** Runs `action`, and all that it starts, with `clock` as the `scopedClock`. */
+export const withClock = <T>(clock: TimerClock, action: () => T): T => clockScope.run(clock, action);
+
+/** The clock of the enclosing `withClock`, or else the system's. */
+export const scopedClock: TimerClock = {
+  nowNs: () => currentClock().nowNs(),
+  nowMs: () => currentClock().nowMs(),
+  wall: () => currentClock().wall(),
+  sleep: (ms, signal) => currentClock().sleep(ms, signal),
+  setTimer: (ms, onDue) => currentClock().setTimer(ms, onDue),
+  abortAfter: (ms) => currentClock().abortAfter(ms),
+};
+
+/** Returns a signal that aborts after `ms` on the scoped clock. */
+export const abortAfter = (ms: number): AbortSignal => currentClock().abortAfter(ms);

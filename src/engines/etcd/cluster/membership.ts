@@ -8,7 +8,7 @@ import {
   Maintenance,
   type Member as EtcdMember,
 } from "../../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
-import { type Clock, systemClock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock, systemClock } from "../../../platform/runtime/clock.ts";
 import type { MemberLocation, MembershipState, MemberAddress } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { etcdPeerUrl } from "../launch.ts";
@@ -41,7 +41,7 @@ export function membershipStateOf(
 
 /** The options of a call that needs a leader. */
 export const leaderCall = (signal: AbortSignal, timeoutMs: number) => ({
-  signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
+  signal: AbortSignal.any([signal, abortAfter(timeoutMs)]),
   requireLeader: true,
 });
 
@@ -204,7 +204,7 @@ export async function moveEtcdLeader(
   await using etcd = startEtcdClient(leader.address, ports.client);
   const bounded = AbortSignal.any([
     signal,
-    AbortSignal.timeout(linkTimeoutMs(CALL_TIMEOUT_MS, "storeRequest", leader)),
+    abortAfter(linkTimeoutMs(CALL_TIMEOUT_MS, "storeRequest", leader)),
   ]);
   const list = await etcd.call(
     Cluster.method.memberList,
@@ -230,7 +230,7 @@ async function respondingMemberId(
   signal: AbortSignal,
 ): Promise<bigint | null> {
   await using etcd = startEtcdClient(address, ports.client);
-  const bounded = AbortSignal.any([signal, AbortSignal.timeout(500)]);
+  const bounded = AbortSignal.any([signal, abortAfter(500)]);
   const status = await etcd.call(Maintenance.method.status, {}, { signal: bounded, readOnly: true });
   return status.kind === "done" ? (status.value.header?.memberId ?? null) : null;
 }

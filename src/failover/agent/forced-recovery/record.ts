@@ -2,18 +2,18 @@
 // in its status, so that two sites can compare their stores while neither has a quorum.
 import { join } from "node:path";
 import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { currentHost } from "../../host.ts";
 
 const FILE = "forced-recovery.json";
 
 /** Returns null if the site still uses the workload's first store. */
 export async function readForcedRecovery(storeDirectory: string): Promise<ForcedRecovery | null> {
-  const text = await readText(join(storeDirectory, FILE));
+  const text = await currentHost().readText(join(storeDirectory, FILE));
   return text === null ? null : forcedRecoverySchema.parse(JSON.parse(text));
 }
 
 export const writeForcedRecovery = (storeDirectory: string, recovery: ForcedRecovery): Promise<void> =>
-  writeFileAtomic(join(storeDirectory, FILE), `${JSON.stringify(recovery, null, 2)}\n`);
+  currentHost().writeFileAtomic(join(storeDirectory, FILE), `${JSON.stringify(recovery, null, 2)}\n`);
 
 export const generationOf = (recovery: ForcedRecovery | null | undefined): number =>
   recovery?.generation ?? 1;

@@ -5,7 +5,6 @@ import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { firstEpochOfGeneration } from "../../../core/failover/epoch-generations.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
-import { acceptsConnections } from "../../../platform/protocols/tcp/accepts-connections.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
@@ -29,6 +28,7 @@ import {
 } from "./refusal.ts";
 import { forcedRecoveryEntries } from "./seed.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface ForcedRecoveryOptions
   extends Pick<
@@ -53,7 +53,7 @@ async function probeSite(peer: PeerAgent, signal: AbortSignal): Promise<SiteFact
   const [status, ...openPorts] = await Promise.all([
     fetchPeerStatus(peer, signal, PEER_TIMEOUT_MS),
     ...[PORTS.agent, PORTS.storePeer].map((port) =>
-      acceptsConnections(peer.address, port, linkTimeoutMs(PEER_TIMEOUT_MS, "message", peer)),
+      currentHost().acceptsConnections(peer.address, port, linkTimeoutMs(PEER_TIMEOUT_MS, "message", peer)),
     ),
   ]);
   if (typeof status !== "string") return siteFactsOf(status);

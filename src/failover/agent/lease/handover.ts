@@ -1,6 +1,6 @@
 // Prepares a lease handover by waiting until the target has flushed the primary's log, so that no standby is ahead of
 // it.
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { type DataMember, CLEAN_SHUTDOWN_MS } from "../member/data-member.ts";
 
@@ -27,7 +27,7 @@ export async function prepareHandover(
   const { finalPosition } = await waitForCatchUp(member, target, clock, signal);
   const positionAfterShutdown = (await member.handOver?.perform(target, epoch, signal)) ?? null;
   if (member.drain !== null || member.handOver !== undefined) {
-    const timeoutSignal = AbortSignal.timeout(EXIT_TIMEOUT_MS);
+    const timeoutSignal = abortAfter(EXIT_TIMEOUT_MS);
     void completeShutdown(member, clock, signal);
     // The exit is enough. Waiting for the stop action's result would cost another process start.
     await Promise.race([
@@ -66,7 +66,7 @@ export async function waitForCatchUp(
 ): Promise<{ readonly finalPosition: number | null; readonly isCaughtUp: boolean }> {
   let finalPosition: number | null = null;
   const hasCaughtUp = async () => {
-    const reading = await member.observe(AbortSignal.timeout(CATCH_UP_TIMEOUT_MS));
+    const reading = await member.observe(abortAfter(CATCH_UP_TIMEOUT_MS));
     const replication = reading.kind === "known" ? reading.value.replication : undefined;
     const targetFlushed = replication?.standbys.find(({ name }) => name === target)?.flushed;
     finalPosition ??= replication?.flushed ?? null;

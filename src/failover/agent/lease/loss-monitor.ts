@@ -17,7 +17,7 @@ import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import { currentSeals } from "../../state-machine/cluster-view.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
@@ -190,7 +190,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     // The read has its own time, because a silent standby uses up all of that for the logs.
     const timeoutSignal = AbortSignal.any([
       signal,
-      AbortSignal.timeout(linkTimeoutMs(READ_MAX_MS, "storeRead", plan.timings)),
+      abortAfter(linkTimeoutMs(READ_MAX_MS, "storeRead", plan.timings)),
     ]);
     const keys = [...["lease", "epoch", "opened"].map((name) => STATE_PREFIX + name), LOG_POSITIONS_KEY];
     const readOutcome = await storeClient.readKeys({ keys }, timeoutSignal);

@@ -8,9 +8,8 @@ import { type BypassedCommits, bypassProblems, trackBypassedCommits } from "./by
 import { type ReconnectDeadlines, recordAdmissions, withoutReconnected } from "./reconnecting-voters.ts";
 import { trackUnprotectedWrites, unprotectedProblems, type UnprotectedWrites } from "./unprotected-writes.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { MemberPoller } from "../member/poller.ts";
@@ -33,6 +32,7 @@ import {
 import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
 import { STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface SynchronousSetOptions {
   readonly plan: FailoverPlan;
@@ -88,7 +88,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
   let bypassedCommits: BypassedCommits | null = null;
   let unprotectedWrites: UnprotectedWrites | null = null;
   const actionTimeout = () =>
-    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
+    AbortSignal.any([signal, abortAfter(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
 
   async function reconcile(): Promise<void> {
     const { view: storeView, member: memberReport, site } = decisions.state();
@@ -121,7 +121,12 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     if (servedEpoch?.epoch !== epochRecord.epoch)
       servedEpoch = { epoch: epochRecord.epoch, sinceMs: clock.nowMs() };
     if (isStoreUpdatePending) {
-      const settled = await storeClient.swap(author, newId(), { compare: [], write: [] }, actionTimeout());
+      const settled = await storeClient.swap(
+        author,
+        currentHost().newId(),
+        { compare: [], write: [] },
+        actionTimeout(),
+      );
       if (settled.kind !== "swapped") return;
       isStoreUpdatePending = false;
       settledRevision = settled.revision;
@@ -233,7 +238,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       const compare = [{ key: `${STATE_PREFIX}epoch`, revision: storeView?.epoch?.revision ?? 0 }];
       const swapOutcome = await storeClient.swap(
         author,
-        newId(),
+        currentHost().newId(),
         { compare, write: serialiseStateWrites({ epoch }) },
         actionTimeout(),
       );
@@ -261,7 +266,12 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       { key: `${STATE_PREFIX}opened`, revision: storeView?.opened?.revision ?? 0 },
     ];
     const write = serialiseStateWrites({ opened: next });
-    const swapOutcome = await storeClient.swap(author, newId(), { compare, write }, actionTimeout());
+    const swapOutcome = await storeClient.swap(
+      author,
+      currentHost().newId(),
+      { compare, write },
+      actionTimeout(),
+    );
     isStoreUpdatePending = swapOutcome.kind === "unknown";
     if (swapOutcome.kind === "swapped") settledRevision = swapOutcome.revision;
     log.info(`${description}: ${SWAP_OUTCOMES[swapOutcome.kind]}`);
@@ -272,7 +282,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
    * settings before starting a requested checkpoint, so they know once that checkpoint completes.
    */
   async function checkpointSucceeds(): Promise<boolean> {
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]);
+    const timeoutSignal = AbortSignal.any([signal, abortAfter(CHECKPOINT_MAX_MS)]);
     return (await member.perform({ kind: "checkpoint" }, timeoutSignal)).kind === "done";
   }
 

@@ -1,6 +1,6 @@
 // Keeps an asynchronous primary within the RPO objective (src/failover/state-machine/data-loss/write-throttle.ts). It blocks writers by withholding
 // the renewals' tickets, or throttles them by making commits wait for a standby.
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { Reading } from "../../../core/outcome.ts";
@@ -94,7 +94,7 @@ export function startWriteGate(options: WriteGateOptions): WriteGate {
     const shouldThrottle = evaluate() === "slowed";
     if (shouldThrottle === isThrottled) return;
     const acknowledgement = shouldThrottle ? { count: 1, members: standbySites } : { count: 0, members: [] };
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(ACTION_TIMEOUT_MS)]);
+    const timeoutSignal = AbortSignal.any([signal, abortAfter(ACTION_TIMEOUT_MS)]);
     const outcome = await member.perform({ kind: "acknowledge", acknowledgement }, timeoutSignal);
     if (outcome.kind !== "done") log.warning(`${outcome.failure.code}: ${outcome.failure.what}`);
   }

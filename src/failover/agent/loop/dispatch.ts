@@ -7,6 +7,7 @@ import type { MemberActions } from "../member/actions.ts";
 import { stateSwap } from "../store/state-records.ts";
 import type { AgentContext } from "./site-resources.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { abortAfter } from "../../../platform/runtime/clock.ts";
 
 export interface DispatcherOptions
   extends Pick<AgentContext, "member" | "storeClient" | "authors" | "decisions" | "clock" | "signal"> {
@@ -34,7 +35,7 @@ export function actionDispatcher(
   async function swap(proposedSwap: Extract<FailoverAction, { do: "swap" }>["swap"]): Promise<void> {
     const timeoutSignal = AbortSignal.any([
       signal,
-      AbortSignal.timeout(linkTimeoutMs(SWAP_TIMEOUT_MS, "storeRequest", storeClient)),
+      abortAfter(linkTimeoutMs(SWAP_TIMEOUT_MS, "storeRequest", storeClient)),
     ]);
     const swapOutcome = await storeClient.swap(
       authors.swaps,

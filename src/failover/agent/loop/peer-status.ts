@@ -2,7 +2,6 @@
 // restart.
 import { type AgentStatus, agentStatusSchema } from "../../../core/api/agent.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
-import { requestJsonBody } from "../../../platform/protocols/http/client.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -11,6 +10,7 @@ import type { Reading } from "../../../core/outcome.ts";
 import type { DataState } from "../member/consensus-decision.ts";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
 import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 const TIMEOUT_MS = 1_000;
 /** The timeout for the members of a distributed workload, whose queries no failover waits for. */
@@ -32,11 +32,10 @@ export async function fetchPeerStatus(
 ): Promise<AgentStatus | string> {
   try {
     const url = `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.status.path}`;
-    const status = agentStatusSchema.parse(
-      await withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
-        requestJsonBody(url, timeoutSignal),
-      ),
+    const { body } = await withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
+      currentHost().requestJson(url, timeoutSignal),
     );
+    const status = agentStatusSchema.parse(body);
     return status.site === peer.name ? status : `the agent at that address belongs to site ${status.site}`;
   } catch (cause) {
     return errorMessage(cause);
@@ -70,7 +69,7 @@ export async function announceRestart(
   await Promise.allSettled(
     peers.map((peer) =>
       withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
-        requestJsonBody(
+        currentHost().requestJson(
           `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.peerRestarted.path}`,
           timeoutSignal,
           {

@@ -6,10 +6,8 @@ import { fenceHoldMs } from "../../../core/failover/lease-timings.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { makeDirectory } from "../../../platform/runtime/files/files.ts";
-import { tryFileLock } from "../../../platform/runtime/files/file-lock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
+import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
 import {
   type AgentMetadataFile,
@@ -28,6 +26,7 @@ import {
   type FailoverPlan,
   dataMemberSpec,
 } from "./options.ts";
+import { currentHost } from "../../host.ts";
 
 /** This site's swap authors, each with its own cell. */
 const authorsOf = (site: string) => ({
@@ -71,8 +70,8 @@ export async function acquireSiteResources(
   stack: AsyncDisposableStack,
 ): Promise<SiteResources> {
   const { site, dataDirectory } = options;
-  await makeDirectory(dataDirectory);
-  const lock = await tryFileLock(join(dataDirectory, "lock"));
+  await currentHost().makeDirectory(dataDirectory);
+  const lock = await currentHost().tryFileLock(join(dataDirectory, "lock"));
   if (lock === null) throw dataDirectoryLocked(dataDirectory);
   stack.defer(() => lock.close());
   const metadataFile = await openAgentMetadata(join(dataDirectory, "recovery.json"));
@@ -87,7 +86,7 @@ export async function acquireSiteResources(
       peers: plan.members.filter(({ name }) => name !== site).map(({ address }) => address),
       ...sitePortsOf(options),
       timings: { ...plan.timings, holdMs: fenceHoldMs(plan.timings) },
-      engineUser: (await foreignOwner(engineOwnedDirectory(spec.memberDirectory)))?.uid ?? null,
+      engineUser: (await currentHost().foreignOwner(engineOwnedDirectory(spec.memberDirectory)))?.uid ?? null,
     }),
   );
   const authors = authorsOf(site);

@@ -1,10 +1,9 @@
 // Brings up the local member: bootstraps or clones its data, writes the workload's first epoch, and checks that the
 // store is the one this agent knows. bootstrap-decision.ts makes the decisions.
-import { newId } from "../../../platform/runtime/random.ts";
 import type { LeaseTimings } from "../../../core/failover/epoch-records.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
@@ -23,6 +22,7 @@ import {
 import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
 import { STORE_FORMAT_ENTRY, STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface BootstrapOptions {
   readonly site: string;
@@ -78,7 +78,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
     const { following, promoted } = metadataFile.current();
     const isPromotedProcess = promoted !== null && promoted.process === member.process();
     if (following === null && !isPromotedProcess) {
-      const outcome = await member.perform({ kind: "follow", source: null }, AbortSignal.timeout(5_000));
+      const outcome = await member.perform({ kind: "follow", source: null }, abortAfter(5_000));
       if (outcome.kind !== "done" && outcome.failure.code !== "IS_PRIMARY")
         log.warning(`${outcome.failure.code}: ${outcome.failure.what}`);
     }
@@ -123,7 +123,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
 
   async function writeFirstEpoch(view: ClusterView | null): Promise<void> {
     if (view === null || view.epoch !== null || plan.candidates[0] !== site) return;
-    const reading = await member.observe(AbortSignal.timeout(1_000));
+    const reading = await member.observe(abortAfter(1_000));
     const replication = reading.kind === "known" ? reading.value.replication : undefined;
     if (replication === undefined || replication.replaying) return;
     if (!mayWriteFirstEpoch({ site, candidates: plan.candidates, view }, replication)) return;
@@ -131,7 +131,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
     const keys = ["lease", "epoch", "opened"];
     const swapOutcome = await storeClient.swap(
       author,
-      `first-${newId()}`,
+      `first-${currentHost().newId()}`,
       {
         compare: keys.map((name) => ({ key: STATE_PREFIX + name, revision: 0 })),
         write: [
@@ -139,7 +139,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
           ...serialiseStateWrites(firstEpochRecords(site, options.acknowledgements, options.timings)),
         ],
       },
-      AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient))]),
+      AbortSignal.any([signal, abortAfter(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient))]),
     );
     log.info(`initialising the workload in the consensus store: ${SWAP_OUTCOMES[swapOutcome.kind]}`);
   }

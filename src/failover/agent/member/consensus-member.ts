@@ -8,16 +8,16 @@ import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberSpec, MemberObservation, MembershipState } from "../../../engines/contracts/engine.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
-import { listDirectory, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import {
   type DataState,
   decideMemberStart,
   type MemberStartDecision,
   UNREADABLE_STARTS_MIN,
 } from "./consensus-decision.ts";
-import { memberProcess, type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
+import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
 import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
 import { type PeerDataState, fetchPeerData, PEER_LONG_TIMEOUT_MS } from "../loop/peer-status.ts";
+import { currentHost } from "../../host.ts";
 
 /** `spec.cluster` is ignored, because it is decided here. */
 export interface ConsensusMemberOptions extends MemberProcessOptions {
@@ -73,7 +73,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     options.peerData ??
     ((peer, signal) => fetchPeerData(peer, "member", signal, clock, PEER_LONG_TIMEOUT_MS));
   const attachment = engine.attach(options.spec);
-  const launcher = memberProcess(options);
+  const launcher = currentHost().memberProcess(options);
   const bootstrapMarkerFile = join(dataDirectory, "founding");
   const unknownReading = (reason: string): Reading<MemberObservation> => ({
     kind: "unknown",
@@ -104,7 +104,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
 
   async function readDataState(): Promise<DataState> {
     if (!(await engine.hasData(spec.memberDirectory))) return "empty";
-    return (await listDirectory(dataDirectory)).includes("founding") ? "founding" : "present";
+    return (await currentHost().listDirectory(dataDirectory)).includes("founding") ? "founding" : "present";
   }
 
   /** The versions reported by other sites' agents, which are needed for sites whose member is not running. */
@@ -192,7 +192,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     const outcome = await engine.membership?.replace(contactSpec, stop.signal);
     if (outcome?.kind !== "done")
       return await wait(outcome?.failure.what ?? "this engine cannot replace a member");
-    await removeTree(spec.memberDirectory); // any remaining data belongs to the removed member
+    await currentHost().removeTree(spec.memberDirectory); // any remaining data belongs to the removed member
     startFailures = [];
     log.emit({ event: "member-replaced", member: spec.name, because });
   }
@@ -200,7 +200,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   async function runOnce(clusterState: "new" | "existing", because: string): Promise<void> {
     const members = await initialMembers(clusterState);
     if (members === null) return await wait("the other members do not answer");
-    if (clusterState === "new") await writeFileAtomic(bootstrapMarkerFile, "");
+    if (clusterState === "new") await currentHost().writeFileAtomic(bootstrapMarkerFile, "");
     const launch = engine.launch(installed, { ...spec, members, clusterState }, plan);
     running = await launcher.start(launch);
     // The member may write data from now on, so stop reporting "empty" to peers.
@@ -258,7 +258,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     if (polledProcess === null) return;
     const observed = await attachment.observe(signal);
     const becomesReady = !isReady && observed.kind === "known" && observed.value.quorum;
-    if (becomesReady && running === polledProcess) await removeTree(bootstrapMarkerFile);
+    if (becomesReady && running === polledProcess) await currentHost().removeTree(bootstrapMarkerFile);
     if (running !== polledProcess) return; // the process has exited meanwhile
     // Update both at once, so that the status never shows a quorum without data.
     status = { ...status, observed, ...(becomesReady ? { data: "present" as const } : {}) };

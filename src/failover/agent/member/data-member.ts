@@ -9,9 +9,10 @@ import type {
   ReplicationAction,
 } from "../../../engines/contracts/engine.ts";
 import { diskOutcome, orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
-import { memberProcess, type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
+import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
 import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
+import { abortAfter } from "../../../platform/runtime/clock.ts";
+import { currentHost } from "../../host.ts";
 
 interface TrackedHandover {
   /** Returns the position that the next primary must have, or null. */
@@ -73,7 +74,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   const { plan, engine, installed, spec, clock, log } = options;
   if (engine.replication === undefined) throw new RangeError(`${engine.kind} has no replication`);
   const replicatedMember = engine.replication.attach({ installed, member: spec, plan });
-  const launcher = memberProcess(options);
+  const launcher = currentHost().memberProcess(options);
   const stopController = new AbortController();
   let shouldRun = false;
   let wake = Promise.withResolvers<void>();
@@ -89,8 +90,8 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
 
   /** Builds a unique process identity from the boot ID, the PID and the start time. */
   async function identifyProcess(pid: number): Promise<string> {
-    const bootId = ((await readText("/proc/sys/kernel/random/boot_id")) ?? "").trim();
-    const stat = (await readText(`/proc/${pid}/stat`)) ?? "";
+    const bootId = ((await currentHost().readText("/proc/sys/kernel/random/boot_id")) ?? "").trim();
+    const stat = (await currentHost().readText(`/proc/${pid}/stat`)) ?? "";
     return `${bootId} ${pid} ${stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? "gone"}`;
   }
 
@@ -133,7 +134,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   async function shutDownCleanly(child: SupervisedProcess, graceMs: number): Promise<void> {
     const exited = new AbortController();
     void child.exited.then(() => exited.abort());
-    const timeoutSignal = AbortSignal.timeout(graceMs);
+    const timeoutSignal = abortAfter(graceMs);
     const request = () => replicatedMember.perform({ kind: "stop" }, timeoutSignal).catch(diskOutcome);
     const isAccepted = (await request()).kind === "done";
     // An engine that has no PID file yet takes itself for stopped, so only the exit of the process is proof.

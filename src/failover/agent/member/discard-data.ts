@@ -1,17 +1,16 @@
 // Discards a site's data before a reseed. It first waits until the store has removed the site from the synchronous set,
 // so that enough remaining sites hold every acknowledged write. Data that may contain divergent writes is moved aside
 // instead.
-import { rename } from "node:fs/promises";
 import type { EngineProcess, MemberSpec } from "../../../engines/contracts/engine.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { RECONNECT_MAX_MS } from "../lease/reconnecting-voters.ts";
 import type { DataMember } from "./data-member.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 import { keptDirectoryOf } from "../../../engines/shared/clone-space.ts";
+import { currentHost } from "../../host.ts";
 
 export interface DiscardDataOptions {
   readonly engine: Pick<EngineProcess, "removeData" | "setAside" | "siteConfigFiles">;
@@ -59,8 +58,8 @@ export async function clearDataDirectory(
   asideDirectory: string | null,
 ): Promise<void> {
   await engine.siteConfigFiles?.save(directory);
-  if (asideDirectory === null) await (engine.removeData ?? removeTree)(directory);
-  else await (engine.setAside ?? rename)(directory, asideDirectory);
+  if (asideDirectory === null) await (engine.removeData ?? currentHost().removeTree)(directory);
+  else await (engine.setAside ?? currentHost().rename)(directory, asideDirectory);
   await engine.siteConfigFiles?.restore(directory);
 }
 

@@ -3,7 +3,7 @@
 // also undoes a drain left by a previous agent process.
 import type { StepOutcome } from "../../state-machine/workflows/advance.ts";
 import type { SwitchoverUrgency } from "../../../engines/contracts/replication.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import { diskOutcome } from "../../../platform/runtime/files/disk-failure.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -39,7 +39,7 @@ export function startPrimaryDrain({
   log,
   signal,
 }: PrimaryDrainOptions): PrimaryDrain {
-  const actionTimeout = () => AbortSignal.any([signal, AbortSignal.timeout(ACTION_TIMEOUT_MS)]);
+  const actionTimeout = () => AbortSignal.any([signal, abortAfter(ACTION_TIMEOUT_MS)]);
   /**
    * When the drain began, or null if there is none. It starts set, because a previous agent process may have left one.
    */

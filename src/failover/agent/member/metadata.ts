@@ -2,8 +2,8 @@
 // store and the reserved nonces. Every change is on disk before it is announced.
 import * as z from "zod";
 import { definiteError } from "../../../core/outcome.ts";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
+import { currentHost } from "../../host.ts";
 
 /** The format version of the whole data directory. The first release wrote none, which means 1. */
 const DATA_DIRECTORY_FORMAT = 1;
@@ -91,7 +91,7 @@ export interface AgentMetadataFile {
  * one. The agent must not start in either case.
  */
 export async function openAgentMetadata(file: string): Promise<AgentMetadataFile> {
-  const text = await readText(file);
+  const text = await currentHost().readText(file);
   let current = text === null ? EMPTY : parseMetadata(JSON.parse(text), file);
   const enqueue = serialQueue();
   return {
@@ -100,7 +100,7 @@ export async function openAgentMetadata(file: string): Promise<AgentMetadataFile
       enqueue(async () => {
         const next = { ...current, ...changesOf(current) };
         if (JSON.stringify(next) === JSON.stringify(current)) return;
-        await writeFileAtomic(
+        await currentHost().writeFileAtomic(
           file,
           `${JSON.stringify({ version: DATA_DIRECTORY_FORMAT, ...next }, null, 2)}\n`,
         );

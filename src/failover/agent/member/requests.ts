@@ -7,7 +7,7 @@ import type {
   ReplicationAction,
   ReplicationView,
 } from "../../../engines/contracts/engine.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { DataMember } from "./data-member.ts";
 import { isReplaySettled } from "./report.ts";
 import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
@@ -56,7 +56,7 @@ export function memberRequests(options: MemberRequestsOptions): MemberRequests {
   const { site, member, clock, signal } = options;
   const timeoutOf = (action: ReplicationAction): number =>
     linkTimeoutMs(REQUEST_TIMEOUT_MS, action.kind === "follow" ? "follow" : "session", options);
-  const timeoutSignal = (timeoutMs: number) => AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
+  const timeoutSignal = (timeoutMs: number) => AbortSignal.any([signal, abortAfter(timeoutMs)]);
   const notYet = (what: string): never => {
     const remedy = "none: the agent retries automatically";
     throw new OutlastError({ code: "NOT_YET", definite: true, what, where: `site ${site}`, next: remedy });

@@ -9,7 +9,7 @@ import type {
   MemberSpace,
   MemberObservation,
 } from "../../../engines/contracts/engine.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 
@@ -121,7 +121,7 @@ export async function reclaimSpace(options: SpaceReclaimOptions): Promise<void> 
     });
     if (step.kind === "nothing" || signal.aborted) continue;
     const startedAtMs = clock.nowMs();
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(STEP_MAX_MS)]);
+    const timeoutSignal = AbortSignal.any([signal, abortAfter(STEP_MAX_MS)]);
     const target = location.members.find(
       ({ name }) => step.kind === "defragment" && name === step.member.site,
     );

@@ -12,13 +12,13 @@ import {
 import { promotionRefusal } from "../../state-machine/workflows/switchover-target.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import { type ClusterStateOptions, type ClusterState, readClusterState } from "./cluster-state.ts";
 import type { OperationStore } from "./store.ts";
 import type { NotAccepted } from "../api/server.ts";
 import { NEEDS_STANDBYS_MESSAGE } from "../loop/policy.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
 import { WRITE_UNCONFIRMED } from "../store/client.ts";
+import { currentHost } from "../../host.ts";
 
 export interface OperationRequestsOptions extends ClusterStateOptions {
   readonly withoutStandbys: boolean;
@@ -169,7 +169,7 @@ export function startOperationRequests(options: OperationRequestsOptions) {
         : `${occupiedMessage}; ${slot === "running" ? "wait for it" : "remove it with 'outlast switchover --cancel'"}`);
     if (refusal !== null) return { refused: refusal };
     const operation: RoutineOperation = {
-      id: newId().slice(0, 12),
+      id: currentHost().newId().slice(0, 12),
       request,
       summary: summaryOf(request, primary),
       primary,

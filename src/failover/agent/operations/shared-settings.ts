@@ -5,12 +5,12 @@ import * as z from "zod";
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { EngineConfiguration } from "../../../engines/contracts/engine.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { SharedSettings } from "./store.ts";
+import { currentHost } from "../../host.ts";
 
 export interface SharedSettingsOptions {
   readonly site: string;
@@ -40,7 +40,7 @@ export function startSharedSettings(
   const oneAtATime = serialQueue();
 
   async function apply(settings: SharedSettings): Promise<string | null> {
-    const applied = appliedChanges.parse(JSON.parse((await readText(file)) ?? "{}"));
+    const applied = appliedChanges.parse(JSON.parse((await currentHost().readText(file)) ?? "{}"));
     const pendingChanges = Object.entries(settings).filter(([name, { change }]) => applied[name] !== change);
     if (pendingChanges.length === 0) return null;
     if (!(await member.hasData())) return "the site has no data directory yet";
@@ -49,7 +49,7 @@ export function startSharedSettings(
     const reloaded = await configuration.reload(signal);
     if (reloaded.kind !== "done") return reloaded.failure.what;
     const changes = Object.fromEntries(pendingChanges.map(([name, { change }]) => [name, change]));
-    await writeFileAtomic(file, JSON.stringify({ ...applied, ...changes }));
+    await currentHost().writeFileAtomic(file, JSON.stringify({ ...applied, ...changes }));
     log.info(`applied the change of ${Object.keys(changes).join(", ")} from 'outlast config'`);
     return null;
   }

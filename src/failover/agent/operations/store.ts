@@ -8,12 +8,12 @@ import * as z from "zod";
 import { operationSchema } from "../../../core/api/operations.ts";
 import { type RoutineOperation, OPERATION_STEP_KINDS } from "../../state-machine/operations/operation.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient, SwapOutcome } from "../store/client.ts";
 import { entriesToPrune } from "../store/history.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 const PREFIX = "operations/";
 const ENDED = `${PREFIX}ended/`;
@@ -163,7 +163,7 @@ export function startOperationStore(
       return await enqueueSwap(async () => {
         for (let tries = 0; tries < SWAP_TRIES; tries += 1) {
           const swapOutcome = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
-            storeClient.swap(author, newId(), { compare, write }, timeoutSignal),
+            storeClient.swap(author, currentHost().newId(), { compare, write }, timeoutSignal),
           );
           // After an unknown outcome, a refusal could be caused by this very change.
           if (swapOutcome.kind !== "refused") return swapOutcome.kind;

@@ -1,13 +1,13 @@
 // Checks the site's certificate as it is on disk. The agent keeps a copy in memory, but the store reads the files for each new connection.
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
 import type { TlsFiles, TlsIdentity } from "../../../platform/certificates/tls-identity.ts";
+import { currentHost } from "../../host.ts";
 
 /** Returns null if the certificate is usable. */
 async function invalidityReason(files: TlsFiles, now: Date): Promise<string | null> {
   const paths = [files.authority, files.certificate, files.key];
-  const texts = await Promise.all(paths.map(readText));
+  const texts = await Promise.all(paths.map(currentHost().readText));
   const [authority, certificate, key] = texts;
   if (authority == null || certificate == null || key == null)
     return `${paths[texts.indexOf(null)]} is missing`;

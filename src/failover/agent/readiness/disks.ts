@@ -2,7 +2,8 @@
 import { formatMegabytes } from "../../../core/text/units.ts";
 import { blockingProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { WalHolder } from "../../../engines/contracts/engine.ts";
-import { type DiskState, diskState } from "../../../platform/runtime/files/disk-state.ts";
+import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
+import { currentHost } from "../../host.ts";
 
 const MB = 1024 ** 2;
 /** A promotion creates a WAL segment, and the next one soon follows. */
@@ -50,7 +51,7 @@ export async function diskProblems(
   const devices = new Set<number>();
   // One at a time, so that a disk that hangs blocks one thread of the agent at most.
   for (const directory of directories) {
-    const disk = await diskState(directory);
+    const disk = await currentHost().diskState(directory);
     if (typeof disk === "string")
       problems.push(
         blockingProblem(

@@ -1,18 +1,14 @@
 // Checks that this site reaches another one as it must during a failover. Standbys normally talk only to the primary, so a firewall or a
 // wrong password between two standbys would otherwise show only after the primary is lost.
-import { sourceAddressFor } from "../../../platform/runtime/local-addresses.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { EngineChecks } from "../../../engines/contracts/engine.ts";
-import {
-  requestJson,
-  singleConnectionAgent,
-  requestErrorMessage,
-} from "../../../platform/protocols/http/client.ts";
+import { singleConnectionAgent, requestErrorMessage } from "../../../platform/protocols/http/client.ts";
 import { componentUrl, hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export type LogIn = NonNullable<EngineChecks["standbys"]>["logIn"];
 
@@ -36,7 +32,7 @@ async function unreachable(
   reason: string,
 ): Promise<SiteProblem> {
   // The peers admit only the address in the plan. An IPv6 server often has several, and prefers a temporary one.
-  const source = await sourceAddressFor(peer.address, port);
+  const source = await currentHost().sourceAddressFor(peer.address, port);
   const remedy =
     source === null || source === ownAddress
       ? `open port ${port} between all sites, and check the route and the certificates`
@@ -60,7 +56,7 @@ async function probeStore({ address }: PeerCheckTarget, signal: AbortSignal): Pr
   const url = `${componentUrl(address, port)}/version`;
   const agent = singleConnectionAgent(url);
   try {
-    await requestJson(url, signal, undefined, {}, { agent });
+    await currentHost().requestJson(url, signal, undefined, {}, { agent });
     return null;
   } catch (cause) {
     return signal.aborted ? "no answer in time" : requestErrorMessage(cause);

@@ -16,7 +16,6 @@ import type {
   ReplicationView,
 } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { mayLackAcknowledgedWrites } from "../../state-machine/restarted-primary.ts";
 import type { RejoinRecord } from "../../state-machine/workflows/history-records.ts";
@@ -34,6 +33,7 @@ import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface StandbyAttacherOptions extends KeptDataOptions {
   readonly requests: MemberRequests;
@@ -300,7 +300,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     if (earlierFailure !== null) return await recover(earlierFailure, source, epoch);
     await kept.protectUncheckedWrites();
     await member.stop(DEMOTE_GRACE_MS);
-    await makeDirectory(options.divergentDirectory);
+    await currentHost().makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
     const protection = await kept.beforeRewind();

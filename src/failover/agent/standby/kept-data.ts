@@ -11,6 +11,7 @@ import type { DataMember } from "../member/data-member.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { MemberRequests } from "../member/requests.ts";
 import { reinitialiseCommand } from "./rejoin-decision.ts";
+import { currentHost } from "../../host.ts";
 
 export interface KeptDataOptions {
   readonly engine: Engine;
@@ -83,7 +84,7 @@ export function keptData(options: KeptDataOptions): KeptData {
     (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null;
 
   async function setUniqueCommitsAside(): Promise<string> {
-    const earlier = (await listKeptDirectories(spec.memberDirectory)).join(", ");
+    const earlier = (await listKeptDirectories(spec.memberDirectory, currentHost().listDirectory)).join(", ");
     if (earlier !== "")
       throw new OutlastError({
         code: "RESEED_REQUIRED",

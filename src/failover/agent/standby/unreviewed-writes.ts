@@ -1,12 +1,11 @@
 // Warns of acknowledged writes that a site had to give up outside an ordinary failover, and of the problems of a backup that it has
 // restored, until an operator removes the notice.
-import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { Problem } from "../../../core/problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import { currentHost } from "../../host.ts";
 
 export interface NoticeOptions {
   readonly dataDirectory: string;
@@ -19,13 +18,14 @@ const RESTORE_NOTICE = "unreviewed-restore.txt";
 const SHOWN_MAX = 3;
 
 const readCauses = async (file: string): Promise<string[]> =>
-  ((await readText(file)) ?? "").split("\n").filter(Boolean);
+  ((await currentHost().readText(file)) ?? "").split("\n").filter(Boolean);
 
 /** A disk that refuses the notice must not hold up a failover. */
 async function note({ dataDirectory, log }: NoticeOptions, name: string, cause: string): Promise<void> {
   const file = join(dataDirectory, name);
   try {
-    if (!(await readCauses(file)).includes(cause)) await appendFile(file, `${cause}\n`, { flush: true });
+    if (!(await readCauses(file)).includes(cause))
+      await currentHost().appendFile(file, `${cause}\n`, { flush: true });
   } catch (reason) {
     log.error(`${cause}; ${file} cannot be written: ${errorMessage(reason)}`);
   }

@@ -2,7 +2,7 @@
 // may go to several members at once. A swap goes to one, and an unknown outcome is settled by its token
 // (store/settle.ts).
 import type { Failure, Outcome } from "../../../core/outcome.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import {
   type AuthorCell,
   authorCellKey,
@@ -184,7 +184,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
     },
     async swap(author, token, swap, signal) {
       for (const store of usableClients()) {
-        const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(swapMaxMs)]);
+        const timeoutSignal = AbortSignal.any([signal, abortAfter(swapMaxMs)]);
         const { outcome, cellRevision, swapped } = await send(store, author, token, swap, timeoutSignal);
         if (swapped !== undefined) return swapped;
         if (outcome.kind === "failed") continue; // definitely not applied: try the next member
@@ -198,7 +198,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
             storeAt(tries),
             uncertainSwap,
             `${token}?${tries}`,
-            AbortSignal.any([signal, AbortSignal.timeout(settleMaxMs)]),
+            AbortSignal.any([signal, abortAfter(settleMaxMs)]),
           );
           if (settled.kind !== "done") {
             await clock.sleep(retryMs, signal);

@@ -1,20 +1,21 @@
 // The password with which the sites of a user database log in to each other. The store holds a nonce, from which the
 // holders of the join token derive it; without a token, it holds the password. Each site also has the password in a file,
 // because a standby needs it while the store is unavailable.
-import { chmod, chown } from "node:fs/promises";
+import { chown } from "node:fs/promises";
 import { orThrow } from "../../../core/outcome.ts";
-import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { invalidJoinToken, workloadSecret } from "../../../platform/certificates/join-token.ts";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
-import { newId, newToken } from "../../../platform/runtime/random.ts";
+import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
+import { newToken } from "../../../platform/runtime/random.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient } from "./client.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 const KEY = "engine/password";
 const POLL_MS = 300;
@@ -60,7 +61,7 @@ export interface EnginePasswordOptions {
 /** Returns when the file exists. */
 export async function fetchEnginePassword(options: EnginePasswordOptions): Promise<void> {
   const { file, formatFile, storeClient, author, clock, signal } = options;
-  while (!signal.aborted && (await readText(file)) === null) {
+  while (!signal.aborted && (await currentHost().readText(file)) === null) {
     const password = await withTimeout(
       linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient),
       signal,
@@ -71,13 +72,13 @@ export async function fetchEnginePassword(options: EnginePasswordOptions): Promi
         if (storedValue !== undefined) return passwordOf(storedValue);
         const value = newStoredValue();
         const swap = { compare: [{ key: KEY, revision: 0 }], write: [{ key: KEY, value }] };
-        return (await storeClient.swap(author, newId(), swap, timeoutSignal)).kind === "swapped"
+        return (await storeClient.swap(author, currentHost().newId(), swap, timeoutSignal)).kind === "swapped"
           ? passwordOf(value)
           : null;
       },
     );
     if (password === null) await coalescedSleep(clock, POLL_MS, signal);
-    else await writeFileAtomic(file, formatFile(password), OWNER_ONLY);
+    else await currentHost().writeFileAtomic(file, formatFile(password), OWNER_ONLY);
   }
   if (!signal.aborted) await giveToEngine(options);
 }
@@ -86,7 +87,7 @@ async function giveToEngine({
   file,
   dataDirectory,
 }: Pick<EnginePasswordOptions, "file" | "dataDirectory">): Promise<void> {
-  const owner = await foreignOwner(engineOwnedDirectory(dataDirectory));
+  const owner = await currentHost().foreignOwner(engineOwnedDirectory(dataDirectory));
   if (owner !== null) await chown(file, owner.uid, owner.gid);
 }
 
@@ -96,8 +97,9 @@ export async function writeEnginePassword(
 ): Promise<void> {
   const { file, formatFile } = options;
   const text = formatFile(password);
-  if ((await readText(file)) !== text) await writeFileAtomic(file, text, OWNER_ONLY);
-  await chmod(file, OWNER_ONLY);
+  if ((await currentHost().readText(file)) !== text)
+    await currentHost().writeFileAtomic(file, text, OWNER_ONLY);
+  await currentHost().chmod(file, OWNER_ONLY);
   await giveToEngine(options);
 }
 
@@ -126,7 +128,7 @@ export async function rotateEnginePassword(
 ): Promise<number | null> {
   const swapOutcome = await storeClient.swap(
     author,
-    newId(),
+    currentHost().newId(),
     { compare: [], write: [{ key: KEY, value }] },
     signal,
   );

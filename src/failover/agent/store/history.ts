@@ -9,15 +9,15 @@ import type {
   LossReviewRecord,
   RejoinRecord,
 } from "../../state-machine/workflows/history-records.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import { FORCED_RECOVERIES_PREFIX } from "../forced-recovery/record.ts";
 import type { StoreClient } from "./client.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export const HISTORY_ENTRIES_MAX = 128;
 /** The most entries deleted per swap, because the store limits a swap's keys. */
@@ -90,7 +90,7 @@ export function openFailoverHistoryStore(
   author: string,
 ): FailoverHistoryStore {
   const withDeadline = (signal: AbortSignal) =>
-    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
+    AbortSignal.any([signal, abortAfter(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
 
   async function entries(prefix: string, signal: AbortSignal): Promise<readonly StoreEntry[] | null> {
     const readOutcome = await storeClient.readKeys({ prefixes: [prefix] }, withDeadline(signal));
@@ -112,7 +112,7 @@ export function openFailoverHistoryStore(
     const prunedEntries = entriesToPrune(existing, HISTORY_ENTRIES_MAX - 1);
     const swapOutcome = await storeClient.swap(
       author,
-      newId(),
+      currentHost().newId(),
       {
         compare: [{ key, revision: 0 }],
         write: [

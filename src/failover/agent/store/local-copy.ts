@@ -5,7 +5,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { readText, writeFileAtomic, OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
+import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
@@ -14,6 +14,7 @@ import type { SeedEntry } from "./generations.ts";
 import type { StoreClient } from "./client.ts";
 import { serialiseStateWrites } from "./state-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 const copySchema = z.array(z.object({ key: z.string(), value: z.string() }));
 
@@ -39,7 +40,7 @@ export async function readStoreCopy(
   file: string,
   latestView: ClusterView | null,
 ): Promise<SeedEntry[] | null> {
-  const text = await readText(file);
+  const text = await currentHost().readText(file);
   if (text === null) return null;
   const entries = copySchema.parse(JSON.parse(text));
   if (latestView === null) return entries;
@@ -71,7 +72,7 @@ export async function maintainStoreCopy(options: StoreCopyOptions): Promise<void
         const isWritten = await tryWriting(
           problems,
           file,
-          writeFileAtomic(file, JSON.stringify(entries), OWNER_ONLY),
+          currentHost().writeFileAtomic(file, JSON.stringify(entries), OWNER_ONLY),
         );
         dueAtMs = clock.nowMs() + (version === copiedVersion ? REWRITE_EVERY_MS : REWRITE_AFTER_CHANGE_MS);
         copiedVersion = isWritten ? version : "";

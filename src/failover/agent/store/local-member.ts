@@ -6,9 +6,7 @@ import { type Plan, PORTS } from "../../../core/plan/plan.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Engine, EngineInstallation, MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import {
   type ConsensusMember,
@@ -20,6 +18,7 @@ import { fetchPeerData } from "../loop/peer-status.ts";
 import type { SecuringOptions } from "../securing.ts";
 import { newProblemBoard } from "../readiness/problem-board.ts";
 import { storeContactTracker } from "../../status/store-contact.ts";
+import { currentHost } from "../../host.ts";
 
 export interface StoreMemberOptions {
   readonly plan: Plan;
@@ -68,7 +67,7 @@ export const storeForSecuring = (
 export async function startStoreMember(options: StoreMemberOptions): Promise<StoreMember> {
   const { plan, engine, installed, site, members, clock, log } = options;
   const dataDirectory = storeDirectory(options.dataDirectory);
-  await makeDirectory(dataDirectory);
+  await currentHost().makeDirectory(dataDirectory);
   const self = members.find(({ name }) => name === site);
   if (self === undefined) throw new RangeError(`no site ${site}`);
   const spec: MemberSpec = {
@@ -81,7 +80,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
   // etcd identifies a cluster by its members' addresses and this name. A site may bootstrap a store several times with
   // the same members, so each bootstrap gets a unique name. Otherwise a member of the old store would mistake the new
   // one for its own.
-  const nameSuffix = options.bootstrapSite === undefined ? "" : `-${newId()}`;
+  const nameSuffix = options.bootstrapSite === undefined ? "" : `-${currentHost().newId()}`;
   const member = startConsensusMember({
     plan: {
       ...plan,

@@ -1,25 +1,17 @@
 // Replaces a site's store, either by rebuilding it from the local copy or by joining one that an operator rebuilt
 // elsewhere. The intent is written to disk first, performed when the agent starts, and repeated from the beginning if
 // it was interrupted.
-import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
 import { OutlastError } from "../../../core/outcome.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
-import {
-  listDirectory,
-  readText,
-  removeTree,
-  writeFileAtomic,
-  OWNER_ONLY,
-} from "../../../platform/runtime/files/files.ts";
-import { newId } from "../../../platform/runtime/random.ts";
+import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
+import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { type ConsensusStore, SWAP_KEYS_MAX } from "../../store/contract.ts";
 import { writeForcedRecovery } from "../forced-recovery/record.ts";
-import { memberProcess } from "../member/process.ts";
 import type { SeedEntry } from "./generations.ts";
 import { STATE_PREFIX } from "./state-records.ts";
+import { currentHost } from "../../host.ts";
 
 /** `recovery` is absent with two sites. */
 const newStore = { generation: z.int(), recovery: forcedRecoverySchema.optional() };
@@ -39,7 +31,7 @@ const SEED_TIMEOUT_MS = 30_000;
 const RETRY_MS = 100;
 
 export const writeStoreReplacement = (directory: string, replacement: StoreReplacement): Promise<void> =>
-  writeFileAtomic(join(directory, FILE), JSON.stringify(replacement), OWNER_ONLY);
+  currentHost().writeFileAtomic(join(directory, FILE), JSON.stringify(replacement), OWNER_ONLY);
 
 /**
  * Stops the old store member and moves its data aside. Returns the new store's initial keys, or null if none is to be
@@ -50,21 +42,22 @@ export async function abandonStore(
   forgetStore: (replacement: StoreReplacement) => Promise<void>,
   clock: Clock,
 ): Promise<readonly SeedEntry[] | null> {
-  const text = await readText(join(directory, FILE));
+  const text = await currentHost().readText(join(directory, FILE));
   if (text === null) return null;
   const replacement = replacementSchema.parse(JSON.parse(text));
-  await (await memberProcess({ dataDirectory: directory, clock }).attach())?.stop(STOP_MS);
+  await (await currentHost().memberProcess({ dataDirectory: directory, clock }).attach())?.stop(STOP_MS);
   const asideName = `before-${replacement.generation}`;
-  const names = await listDirectory(directory);
+  const names = await currentHost().listDirectory(directory);
   // If the old data is already aside, an earlier attempt was interrupted, and the member directory holds an incomplete
   // new store.
-  if (names.includes(asideName)) await removeTree(join(directory, "member"));
-  else if (names.includes("member")) await rename(join(directory, "member"), join(directory, asideName));
-  await removeTree(join(directory, "founding"));
+  if (names.includes(asideName)) await currentHost().removeTree(join(directory, "member"));
+  else if (names.includes("member"))
+    await currentHost().rename(join(directory, "member"), join(directory, asideName));
+  await currentHost().removeTree(join(directory, "founding"));
   await forgetStore(replacement);
   if (replacement.recovery !== undefined) await writeForcedRecovery(directory, replacement.recovery);
   if (replacement.kind === "found") return replacement.entries;
-  await removeTree(join(directory, FILE));
+  await currentHost().removeTree(join(directory, FILE));
   return null;
 }
 
@@ -75,7 +68,7 @@ export async function seedStore(
   entries: readonly SeedEntry[],
   clock: Clock,
 ): Promise<void> {
-  const timeoutSignal = AbortSignal.timeout(SEED_TIMEOUT_MS);
+  const timeoutSignal = abortAfter(SEED_TIMEOUT_MS);
   const stateEntries = entries.filter(({ key }) => key.startsWith(STATE_PREFIX));
   const otherEntries = entries.filter(({ key }) => !key.startsWith(STATE_PREFIX));
   const batches: (readonly SeedEntry[])[] = [];
@@ -84,7 +77,7 @@ export async function seedStore(
   // Write the state last and in one swap, so that readers see all of it or none.
   for (const write of [...batches, stateEntries]) {
     for (;;) {
-      const author = `founding-${newId()}`;
+      const author = `founding-${currentHost().newId()}`;
       // The write is idempotent, so an unknown outcome needs no settling.
       const outcome = await store.swap(
         { author, token: author, cellRevision: 0, compare: [], write },
@@ -102,5 +95,5 @@ export async function seedStore(
       await clock.sleep(RETRY_MS, timeoutSignal);
     }
   }
-  await removeTree(join(directory, FILE));
+  await currentHost().removeTree(join(directory, FILE));
 }

@@ -15,8 +15,8 @@ import { startTwoSiteStore, type TwoSiteStore } from "./two-sites.ts";
 import { startStoreWatcher, type StoreWatcher } from "./watcher.ts";
 import { stallGraceMs } from "../../../core/failover/lease-timings.ts";
 import { PORTS, type Plan } from "../../../core/plan/plan.ts";
-import { acceptsConnections } from "../../../platform/protocols/tcp/accepts-connections.ts";
 import { renewalPeriodMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface StoreServicesOptions extends AgentContext {
   /** The agent's own directory. */
@@ -147,8 +147,10 @@ function stallProbe({
     )
       return;
     probedRevision = leaseRevision;
-    void acceptsConnections(primary.address, PORTS.agent, timings.silenceMs).then((isAccepting) =>
-      isAccepting ? decisions.dispatch({ kind: "stalled", leaseRevision }) : undefined,
-    );
+    void currentHost()
+      .acceptsConnections(primary.address, PORTS.agent, timings.silenceMs)
+      .then((isAccepting) =>
+        isAccepting ? decisions.dispatch({ kind: "stalled", leaseRevision }) : undefined,
+      );
   };
 }

@@ -19,6 +19,7 @@ import type { MemberActions } from "../member/actions.ts";
 import { type AgentMetadataFile, describeAttachment } from "../member/metadata.ts";
 import { reinitialiseStepPerformers } from "./reinitialise-steps.ts";
 import { AGENT_STOPPING } from "./switchover-on-stop.ts";
+import { abortAfter } from "../../../platform/runtime/clock.ts";
 
 export interface StepContext extends LostSitesContext {
   readonly site: string;
@@ -179,7 +180,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
           {
             clock,
             intervalMs: HANDOVER_POLL_MS,
-            signal: AbortSignal.any([signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]),
+            signal: AbortSignal.any([signal, abortAfter(CHECKPOINT_MAX_MS)]),
           },
           (cancelSignal) => member.perform({ kind: "checkpoint", switchover }, cancelSignal),
         );

@@ -4,20 +4,21 @@
 import type { ControlRecord } from "../../../core/failover/epoch-records.ts";
 import { admitWorkflow, endedByFence, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import type { VersionedWorkflow, ClusterView } from "../../state-machine/cluster-view.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import { entriesToPrune } from "../store/history.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseWorkflowRecord } from "./record.ts";
 import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "../store/state-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { abortAfter } from "../../../platform/runtime/clock.ts";
+import { currentHost } from "../../host.ts";
 
 const CONTROL_KEY = `${STATE_PREFIX}control`;
 const TIMEOUT_MS = 2_000;
 const ALONGSIDE_TRIES = 5;
 
 /** An ID begins with the epoch of the request, which shows whether a new epoch has begun since. */
-export const newWorkflowId = (epoch: number): string => `${epoch}-${newId().slice(0, 8)}`;
+export const newWorkflowId = (epoch: number): string => `${epoch}-${currentHost().newId().slice(0, 8)}`;
 export const epochOfWorkflowId = (id: string): number => Number.parseInt(id, 10);
 
 export interface WorkflowStore {
@@ -60,7 +61,7 @@ export function openWorkflowStore(
   wall: () => string,
 ): WorkflowStore {
   const withDeadline = (signal: AbortSignal) =>
-    AbortSignal.any([signal, AbortSignal.timeout(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
+    AbortSignal.any([signal, abortAfter(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
   const controlOf = (view: ClusterView): ControlRecord =>
     view.control?.value ?? { paused: false, workflow: null };
   const compareControl = (view: ClusterView) => ({ key: CONTROL_KEY, revision: view.control?.revision ?? 0 });
@@ -110,7 +111,7 @@ export function openWorkflowStore(
       const endedEntries = entries.filter(({ key }) => key.startsWith(ENDED_WORKFLOWS_PREFIX));
       const swapOutcome = await storeClient.swap(
         author,
-        newId(),
+        currentHost().newId(),
         {
           compare: [
             compareControl(view),
@@ -145,7 +146,7 @@ export function openWorkflowStore(
       const text = JSON.stringify(next);
       const swapOutcome = await storeClient.swap(
         author,
-        newId(),
+        currentHost().newId(),
         {
           compare: [
             { key: RUNNING_WORKFLOW_KEY, revision: workflow.revision },
@@ -172,7 +173,7 @@ export function openWorkflowStore(
       for (let tries = 0; tries < ALONGSIDE_TRIES && !signal.aborted; tries += 1) {
         const swapOutcome = await storeClient.swap(
           author,
-          newId(),
+          currentHost().newId(),
           { compare: [], write },
           withDeadline(signal),
         );
@@ -184,7 +185,7 @@ export function openWorkflowStore(
       const control: ControlRecord = { ...controlOf(view), paused };
       const swapOutcome = await storeClient.swap(
         author,
-        newId(),
+        currentHost().newId(),
         { compare: [compareControl(view)], write: [{ key: CONTROL_KEY, value: JSON.stringify(control) }] },
         withDeadline(signal),
       );

@@ -5,13 +5,14 @@ import { siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import type { EngineReplication } from "../../../engines/contracts/engine.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
-import { requestErrorMessage, requestJson } from "../../../platform/protocols/http/client.ts";
+import { requestErrorMessage } from "../../../platform/protocols/http/client.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { type ReplicationPath, replicationPaths } from "../../state-machine/workflows/replication-paths.ts";
 import type { FailoverPlan } from "../loop/options.ts";
 import type { ClusterState } from "../operations/cluster-state.ts";
 import { SITE_CHECK_MAX_MS } from "./site-checks.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { currentHost } from "../../host.ts";
 
 export interface SwitchoverObstaclesOptions {
   readonly plan: Pick<FailoverPlan, "members" | "timings">;
@@ -59,7 +60,7 @@ export function switchoverObstacles({
       const response = await withTimeout(
         linkTimeoutMs(REQUEST_MAX_MS, "session", plan.timings),
         signal,
-        (timeoutSignal) => requestJson(url, timeoutSignal, { site: to }),
+        (timeoutSignal) => currentHost().requestJson(url, timeoutSignal, { site: to }),
       );
       if (response.status === NOT_FOUND) return reportedFailure(statuses.get(from), to);
       if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;

@@ -2,7 +2,6 @@
 // second case, epochs that only the logs contain are first written to the store (src/failover/state-machine/epoch-from-logs.ts), and the
 // agent then restarts from the store's state.
 import { type MemberLogEnd, rebuildEpochFromLogs } from "../../state-machine/epoch-from-logs.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { FailoverPlan } from "../loop/options.ts";
@@ -10,6 +9,8 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { stateSwap } from "../store/state-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { abortAfter } from "../../../platform/runtime/clock.ts";
+import { currentHost } from "../../host.ts";
 
 export interface UnfenceOptions {
   readonly site: string;
@@ -92,11 +93,11 @@ export function createUnfence(options: UnfenceOptions): Unfence {
       }));
       const timeoutSignal = AbortSignal.any([
         signal,
-        AbortSignal.timeout(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient)),
+        abortAfter(linkTimeoutMs(SWAP_MAX_MS, "storeRequest", storeClient)),
       ]);
       const swapOutcome = await storeClient.swap(
         author,
-        newId(),
+        currentHost().newId(),
         stateSwap({ compare, write: writes }),
         timeoutSignal,
       );

@@ -16,14 +16,8 @@ import {
   type SwitchoverCandidate,
 } from "../../state-machine/workflows/switchover-target.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import {
-  restrictToOwner,
-  OWNER_ONLY,
-  readText,
-  writeFileAtomic,
-} from "../../../platform/runtime/files/files.ts";
+import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { newId } from "../../../platform/runtime/random.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
 import { startOperationRunner } from "../operations/operations.ts";
@@ -51,6 +45,7 @@ import { startWorkflowRequests } from "./requests.ts";
 import { type LossReview, startLossReview } from "./review-loss.ts";
 import { allowedLossMs, type LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { withLossReviews } from "../../state-machine/workflows/loss-review.ts";
+import { currentHost } from "../../host.ts";
 
 export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
   readonly engine: Engine;
@@ -108,14 +103,14 @@ export interface WorkflowServices {
 /** Reads the token from the given file, or from the agent's own. A missing or empty file gets a new token. With a join token, all agents' own are the same. */
 export async function readAgentToken(tokenFile: string | null, dataDirectory: string): Promise<string> {
   const file = tokenFile ?? join(dataDirectory, "token");
-  const storedToken = (await readText(file))?.trim();
+  const storedToken = (await currentHost().readText(file))?.trim();
   const sharedToken = tokenFile === null && hasReachedTlsStage("secured") ? sharedAgentToken() : null;
   if (storedToken !== undefined && storedToken !== "" && storedToken === (sharedToken ?? storedToken)) {
-    if (tokenFile === null) await restrictToOwner(file); // leave a given file's mode to its owner
+    if (tokenFile === null) await currentHost().restrictToOwner(file); // leave a given file's mode to its owner
     return storedToken;
   }
-  const newToken = sharedToken ?? newId();
-  await writeFileAtomic(file, `${newToken}\n`, OWNER_ONLY);
+  const newToken = sharedToken ?? currentHost().newId();
+  await currentHost().writeFileAtomic(file, `${newToken}\n`, OWNER_ONLY);
   return newToken;
 }
 

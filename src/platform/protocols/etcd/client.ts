@@ -1,5 +1,6 @@
 // A gRPC client bound to one etcd member. Each call is sent to that member at most once. call-outcome.ts decides what
 // an error implies about the effect of a call.
+import { AsyncLocalStorage } from "node:async_hooks";
 import type {
   DescMessage,
   DescMethodStreaming,
@@ -50,11 +51,22 @@ export interface EtcdClient extends AsyncDisposable {
   open(): number;
 }
 
-export function startEtcdClient(
+export type EtcdConnector = (
   host: string,
   port: number,
-  options: { readonly clock?: Clock; readonly timings?: EtcdSessionTimings } = {},
-): EtcdClient {
+  options?: { readonly clock?: Clock; readonly timings?: EtcdSessionTimings },
+) => EtcdClient;
+
+const connectorScope = new AsyncLocalStorage<EtcdConnector>();
+
+/** Runs `action` so that each etcd client that it starts comes from `connector`. */
+export const withEtcdConnector = <T>(connector: EtcdConnector, action: () => T): T =>
+  connectorScope.run(connector, action);
+
+export const startEtcdClient: EtcdConnector = (host, port, options) =>
+  (connectorScope.getStore() ?? startGrpcClient)(host, port, options);
+
+function startGrpcClient(host: string, port: number, options: Parameters<EtcdConnector>[2] = {}): EtcdClient {
   const sessions = startEtcdSessionPool(
     host,
     port,

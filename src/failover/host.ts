@@ -1,0 +1,86 @@
+// The machine that an agent or a command runs on: its files, its connections to other sites, its processes and its
+// random IDs. Both reach these only through `currentHost`, and time only through their clock, so that several can run in one
+// process (docs/adr/0091-deterministic-simulation.md).
+import { AsyncLocalStorage } from "node:async_hooks";
+import { appendFile, chmod, rename } from "node:fs/promises";
+import type { FastifyInstance } from "fastify";
+import { requestJson } from "../platform/protocols/http/client.ts";
+import { acceptsConnections } from "../platform/protocols/tcp/accepts-connections.ts";
+import { probeConnection } from "../platform/protocols/tcp/port-probe.ts";
+import { diskState } from "../platform/runtime/files/disk-state.ts";
+import { tryFileLock } from "../platform/runtime/files/file-lock.ts";
+import { foreignOwner } from "../platform/runtime/files/file-owner.ts";
+import {
+  listDirectory,
+  makeDirectory,
+  readText,
+  removeTree,
+  restrictToOwner,
+  writeFileAtomic,
+} from "../platform/runtime/files/files.ts";
+import { sourceAddressFor } from "../platform/runtime/local-addresses.ts";
+import { newId } from "../platform/runtime/random.ts";
+import { memberProcess } from "./agent/member/process.ts";
+import { loadServiceProbe } from "./client-path/service-probe.ts";
+
+export interface HostFiles {
+  readonly readText: typeof readText;
+  readonly writeFileAtomic: typeof writeFileAtomic;
+  readonly appendFile: (path: string, text: string, options: { flush: true }) => Promise<void>;
+  readonly makeDirectory: typeof makeDirectory;
+  readonly listDirectory: typeof listDirectory;
+  readonly removeTree: typeof removeTree;
+  readonly rename: (from: string, to: string) => Promise<void>;
+  readonly chmod: (path: string, mode: number) => Promise<void>;
+  readonly restrictToOwner: typeof restrictToOwner;
+  readonly foreignOwner: typeof foreignOwner;
+  readonly diskState: typeof diskState;
+  readonly tryFileLock: (path: string) => Promise<{ readonly fd: number; close(): Promise<void> } | null>;
+}
+
+export interface HostNetwork {
+  readonly requestJson: typeof requestJson;
+  readonly newServer: (bodyLimit: number) => Promise<FastifyInstance>;
+  readonly acceptsConnections: typeof acceptsConnections;
+  readonly probeConnection: typeof probeConnection;
+  readonly loadServiceProbe: typeof loadServiceProbe;
+  readonly sourceAddressFor: typeof sourceAddressFor;
+}
+
+export interface Host extends HostFiles, HostNetwork {
+  readonly memberProcess: typeof memberProcess;
+  readonly newId: typeof newId;
+}
+
+const systemHost: Host = {
+  readText,
+  writeFileAtomic,
+  appendFile,
+  makeDirectory,
+  listDirectory,
+  removeTree,
+  rename,
+  chmod,
+  restrictToOwner,
+  foreignOwner,
+  diskState,
+  tryFileLock,
+  requestJson,
+  // Commands serve nothing, and start faster without Fastify.
+  newServer: async (bodyLimit) =>
+    (await import("../platform/protocols/http/component-server.ts")).newComponentServer(bodyLimit),
+  acceptsConnections,
+  probeConnection,
+  loadServiceProbe,
+  sourceAddressFor,
+  memberProcess,
+  newId,
+};
+
+const hostScope = new AsyncLocalStorage<Host>();
+
+/** The host of the enclosing `withHost`, or else this machine. */
+export const currentHost = (): Host => hostScope.getStore() ?? systemHost;
+
+/** Runs `action`, and all that it starts, on `host`. */
+export const withHost = <T>(host: Host, action: () => T): T => hostScope.run(host, action);
