@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ProbeTarget } from "../../core/api/client-path.ts";
 import type { PortProbeResult } from "../../platform/protocols/tcp/port-probe.ts";
-import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { type LocalResult, newLocalProbe } from "./local-probe.ts";
+import { virtualClock } from "../../../test/support/virtual-time.ts";
 
 const ADDRESS = "192.0.2.1";
 const REPLY: PortProbeResult = { kind: "reply" };
@@ -20,8 +20,7 @@ interface Round {
 /** Runs the probe on a virtual clock, against these results instead of a network. */
 async function resultAfter(...rounds: Round[]): Promise<LocalResult | null> {
   const stop = new AbortController();
-  let nowMs = 0;
-  const clock: Clock = { ...systemClock, nowMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
+  const clock = virtualClock();
   let target: ProbeTarget = { service: "read-write", port: 5432, epoch: 7, token: "" };
   let round: Round | undefined;
   const local = newLocalProbe({

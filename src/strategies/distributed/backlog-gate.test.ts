@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "../../platform/runtime/clock.ts";
 import { startLog } from "../../platform/runtime/log.ts";
 import { type LacksWrites, backlogStateOf, waitForBacklog } from "./backlog-gate.ts";
+import { virtualClock } from "../../../test/support/virtual-time.ts";
 
 test("a site lacks writes if any peer reports so, and is alone if no peer can tell", () => {
   assert.equal(backlogStateOf([false, true]), "behind");
@@ -16,22 +16,14 @@ async function letInAt(
   reportsAt: (atMs: number) => readonly LacksWrites[],
   servesFromMs = 0,
 ): Promise<number> {
-  let atMs = 0;
-  const clock: Clock = {
-    nowMs: () => atMs,
-    nowNs: () => BigInt(atMs) * 1_000_000n,
-    wall: () => new Date(atMs).toISOString(),
-    async sleep(ms) {
-      atMs += ms;
-    },
-  };
+  const clock = virtualClock();
   const log = startLog("agent", "test", clock, () => undefined);
-  const acceptsWrites = () => atMs >= servesFromMs;
+  const acceptsWrites = () => clock.nowMs() >= servesFromMs;
   await waitForBacklog(
-    { acceptsWrites, queryPeers: async () => reportsAt(atMs), clock, log },
+    { acceptsWrites, queryPeers: async () => reportsAt(clock.nowMs()), clock, log },
     new AbortController().signal,
   );
-  return atMs;
+  return clock.nowMs();
 }
 
 test("clients are admitted once the backlog has been empty for a while, or no peer reports one", async () => {

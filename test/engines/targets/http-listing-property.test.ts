@@ -15,7 +15,7 @@ import { verifiedList } from "../../../src/engines/http/target/verified-list.ts"
 import { parseApplication } from "../../../src/plan/application/parse.ts";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { type Convention, conventions, type Order } from "./servers/list-conventions.ts";
-import { skippingClock } from "./skipping-clock.ts";
+import { virtualClock } from "../../support/virtual-time.ts";
 
 const FIRST_SEED = 20_261_226;
 const RUNS = 390;
@@ -48,7 +48,7 @@ const onPage = (list: string) => parseApplication(`write: { path: "/{id}" }\nlis
 
 async function simulate(seed: number, flaw: Flaw) {
   const random = seededRandom(seed);
-  const clock = skippingClock();
+  const clock = virtualClock();
   const size = 1 + random.below(random.pick([5, 30, 120]));
   const order = random.pick(
     flaw === "skips at boundaries" ? ["oldest", "newest"] : ["oldest", "newest", "random"],

@@ -10,8 +10,8 @@ import { parseTargetUrl } from "../../../src/engines/connection-string/target-ur
 import { readBackTarget } from "../../../src/verify/load/read-back/target.ts";
 import { parseApplication } from "../../../src/plan/application/parse.ts";
 import { type Convention, conventions, type Order } from "./servers/list-conventions.ts";
-import { skippingClock } from "./skipping-clock.ts";
 import { allIds, expectValue } from "./suite.ts";
+import { virtualClock } from "../../support/virtual-time.ts";
 
 const soon = (ms = 20_000) => AbortSignal.timeout(ms);
 const PAGE_SIZE = 12;
@@ -60,7 +60,7 @@ async function readBack(shop: Awaited<ReturnType<typeof startShop>>, lost: reado
       history: { append: (operation) => void history.push(operation) },
       nowNs: () => 0,
       withinMs: 60_000,
-      clock: skippingClock(),
+      clock: virtualClock(),
     },
     soon(),
   );

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
-import { systemClock } from "../../../platform/runtime/clock.ts";
 import { startLog } from "../../../platform/runtime/log.ts";
 import { newProblemBoard } from "../readiness/problem-board.ts";
 import { startFenceMonitor } from "./fence-monitor.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const failure = (code: ErrorCode) => ({ code, definite: true, what: code, where: "", next: "" });
 const failed = (code: ErrorCode): Outcome => ({ kind: "failed", failure: failure(code) });
@@ -16,12 +15,7 @@ const OK: Outcome = done(undefined);
 function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
   const host = { check: OK, selfTest: OK, repair: OK, isBypassed: false, ...initial };
   const events: string[] = [];
-  let nowMs = 0;
-  const clock = {
-    ...systemClock,
-    nowMs: () => nowMs,
-    sleep: async (ms: number) => void (nowMs += await setImmediate(ms)),
-  };
+  const clock = virtualClock();
   const log = startLog("agent", "paris", clock, () => undefined);
   const problems = newProblemBoard(log);
   const stop = new AbortController();
@@ -55,7 +49,7 @@ function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
     monitor,
     wasProvenAtStart,
     async problemsAfter(ms: number) {
-      for (const deadlineMs = nowMs + ms; nowMs < deadlineMs; ) await setImmediate();
+      await clock.sleep(ms);
       return problems.all().map(({ code, severity, promotion }) => `${code} ${promotion ?? severity}`);
     },
     async [Symbol.asyncDispose]() {

@@ -4,6 +4,7 @@ import type { Plan } from "../../../core/plan/plan.ts";
 import { standbySkippedPolls } from "./poll-interval.ts";
 import { type MemberPollerOptions, startMemberPoller } from "./poller.ts";
 import { MEMBER_DOWN } from "./report.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const SERVING = { epoch: { revision: 1, value: { epoch: 1, phase: "opened" } } };
 
@@ -19,7 +20,7 @@ async function pollTimesMs({
 }) {
   const stop = new AbortController();
   const timesMs: number[] = [];
-  let nowMs = 0;
+  const clock = virtualClock();
   let member = MEMBER_DOWN;
   const plan = { strategy: { toleranceMs }, balancer: { readers: { maximumLagMs } } } as Plan;
   const observe = async () => ({
@@ -27,7 +28,7 @@ async function pollTimesMs({
     value: {
       replication: {
         inRecovery,
-        source: sourceAt(nowMs),
+        source: sourceAt(clock.nowMs()),
         epochs: [],
         flushed,
         replayed: 0,
@@ -37,7 +38,7 @@ async function pollTimesMs({
   });
   const options = {
     standbySkippedPolls: standbySkippedPolls(acknowledgements, plan),
-    clock: { nowMs: () => nowMs, sleep: async (ms: number) => (nowMs += ms) },
+    clock,
     member: { process: () => "1", onExit: () => undefined, observe },
     metadataFile: { current: () => ({ following: { epoch: 1 }, promoted: null, sealedEpoch: 1 }) },
     problems: { promotionLimit: () => null },
@@ -45,10 +46,10 @@ async function pollTimesMs({
     isSealing: () => false,
     syncSetChanges: () => 0,
     cloneSource: () => null,
-    state: () => ({ view: viewAt(nowMs), member }),
+    state: () => ({ view: viewAt(clock.nowMs()), member }),
     dispatch: (event: { member: typeof member }) => (member = event.member),
     onObservation() {
-      if (timesMs.push(nowMs) === 4) stop.abort();
+      if (timesMs.push(clock.nowMs()) === 4) stop.abort();
     },
   };
   await startMemberPoller(options as unknown as MemberPollerOptions).run(stop.signal);

@@ -1,19 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { operationPerformers } from "./steps.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 function finishSwitchover(policy: object) {
-  let nowMs = 0;
   return operationPerformers({
     site: "paris",
     plan: { policy, members: [], candidates: [] },
     decisions: { state: () => ({ view: { epoch: { value: { phase: "opened", primary: "rome" } } } }) },
-    clock: {
-      nowMs: () => nowMs,
-      async sleep(ms: number) {
-        nowMs += ms;
-      },
-    },
+    clock: virtualClock(),
     signal: new AbortController().signal,
   } as never).switchover({ request: { kind: "scheduled-switchover" } } as never);
 }

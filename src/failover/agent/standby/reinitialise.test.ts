@@ -6,6 +6,7 @@ import type { FailoverState } from "../../state-machine/site-state.ts";
 import { withdrawalAttempts } from "../member/discard-data.ts";
 import type { AgentMetadata } from "../member/metadata.ts";
 import { type ReinitialiserOptions, startReinitialiser } from "./reinitialise.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 /** A standby of epoch 1 that has left the synchronous set. `done` lists what happens to it. */
 function standby(
@@ -122,7 +123,6 @@ test("data is not set aside if a failover begins while the primary is asked for 
 });
 
 test("a standby that cannot leave the synchronous set keeps its data, and is stopped only a few times", async () => {
-  let nowMs = 0;
   const withdrawals = withdrawalAttempts();
   const view = {
     epoch: { value: { phase: "opened", primary: "a" } },
@@ -134,7 +134,7 @@ test("a standby that cannot leave the synchronous set keeps its data, and is sto
     {
       withdrawals,
       state: () => ({ site: "b", member: { role: "standby" }, view }),
-      clock: { nowMs: () => nowMs, sleep: async (ms: number) => void (nowMs += ms) },
+      clock: virtualClock(),
     },
   );
   for (let attempt = 0; attempt < 10; attempt += 1)
@@ -177,7 +177,7 @@ test("a standby that keeps a chosen primary waiting is set aside, although the l
 
 /** The first attempt fails, and restarts the member without a source. It then reports `later`. */
 async function resultOfSecondAttempt(later: object): Promise<string> {
-  let [nowMs, standbys, member]: [number, string[], object] = [0, ["b", "c"], { followedEpoch: 1 }];
+  let [standbys, member]: [string[], object] = [["b", "c"], { followedEpoch: 1 }];
   const site = standby(
     async () => {},
     {},
@@ -190,11 +190,7 @@ async function resultOfSecondAttempt(later: object): Promise<string> {
           opened: { value: { standbys, acknowledgements: 1 } },
         },
       }),
-      clock: {
-        nowMs: () => nowMs,
-        sleep: async (ms: number, signal: AbortSignal) =>
-          standbys.length > 1 ? void (nowMs += ms) : await systemClock.sleep(ms, signal),
-      },
+      clock: virtualClock(),
     },
   );
   await assert.rejects(site.reinitialise("1-x"), /still recorded/);

@@ -1,13 +1,14 @@
 // Runs the drivers of several agents against one stored workflow, in simulated time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 import { newWorkflow, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import { workflowSteps } from "../../state-machine/workflows/steps.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { driveWorkflows } from "./driver.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const SITES = ["paris", "london", "rome", "oslo"];
 const ACCEPTED = { by: "ada", reason: "flood" };
@@ -59,19 +60,12 @@ async function drive({
     primary: more.named ?? null,
     acceptedLoss,
   };
-  let nowMs = 0;
-  const sleepers: { readonly untilMs: number; readonly wake: () => void }[] = [];
+  const clock = virtualClock();
   const stop = new AbortController();
   const shared = {
     sites: SITES,
     signal: stop.signal,
-    clock: {
-      nowMs: () => nowMs,
-      sleep: (ms: number) =>
-        new Promise<void>((wake) =>
-          stop.signal.aborted ? wake() : sleepers.push({ untilMs: nowMs + ms, wake }),
-        ),
-    },
+    clock,
     log: { emit: () => undefined, info: () => undefined },
     decisions: {
       state: () => ({
@@ -109,15 +103,12 @@ async function drive({
     await shared.clock.sleep(300 * index); // Agents in lockstep would never interrupt each other.
     await driveWorkflows({ ...shared, site } as unknown as Parameters<typeof driveWorkflows>[0]);
   });
-  while (stored.value.ended === null && nowMs < (more.minutes ?? 2) * 60_000) {
-    await setImmediate();
-    const next = sleepers.sort((a, b) => a.untilMs - b.untilMs).shift();
-    if (next === undefined) break; // Every driver has thrown.
-    nowMs = next.untilMs;
-    next.wake();
-  }
+  await waitUntil(() => stored.value.ended !== null, {
+    clock,
+    intervalMs: 10,
+    timeoutMs: (more.minutes ?? 2) * 60_000,
+  });
   stop.abort();
-  for (const { wake } of sleepers) wake();
   await Promise.all(drivers);
   return { workflow: stored.value, epoch };
 }

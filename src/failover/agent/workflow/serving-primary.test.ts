@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_LEASE_TIMINGS, leaseDurationMs } from "../../../core/failover/lease-timings.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { isPrimaryServing } from "./serving-primary.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const { lease, epoch } = firstEpochRecords("paris", 1, DEFAULT_LEASE_TIMINGS);
 assert.ok(lease !== undefined && epoch !== undefined);
@@ -12,21 +12,15 @@ const LEASE_MS = leaseDurationMs(lease);
 
 /** The last renewal was seen at time 0. Returns the result and how long it took. */
 const probe = async (startMs: number, renewalAtMs: number, phase: "named" | "opened" = "opened") => {
-  let nowMs = startMs;
-  const clock: Clock = {
-    nowNs: () => BigInt(nowMs) * 1_000_000n,
-    nowMs: () => nowMs,
-    wall: () => "2026-11-22T10:00:00.000Z",
-    sleep: async (ms) => void (nowMs += ms),
-  };
+  const clock = virtualClock(startMs);
   const state = () => ({
     view: testClusterView(9, {
       epoch: { value: { ...epoch, phase }, revision: 1 },
-      lease: { value: { ...lease, nonce: 5 }, revision: nowMs < renewalAtMs ? 7 : 8 },
+      lease: { value: { ...lease, nonce: 5 }, revision: clock.nowMs() < renewalAtMs ? 7 : 8 },
     }),
     leaseSighting: { leaseRevision: 7, firstSeenAtMs: 0, silentSinceMs: 0 },
   });
-  return [await isPrimaryServing(state, clock, new AbortController().signal), nowMs - startMs];
+  return [await isPrimaryServing(state, clock, new AbortController().signal), clock.nowMs() - startMs];
 };
 
 test("a primary is serving if it renews its lease before the lease expires", async () => {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { WorkflowResponse } from "../../../core/api/agent-workflows.ts";
 import { UNCLEAN_HANDOVER } from "../../state-machine/workflows/unclean-handover.ts";
 import { switchOverOnStop } from "./switchover-on-stop.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const workflow = (ended: WorkflowResponse["ended"]): WorkflowResponse => ({
   id: "1",
@@ -23,21 +24,22 @@ async function stop({
   isUndone = false,
   proofs = [] as WorkflowResponse["proofs"],
 }) {
-  let [nowMs, requests] = [0, 0];
+  const clock = virtualClock();
+  let requests = 0;
   const logged: string[] = [];
   await switchOverOnStop({
     site: "paris",
-    isPrimary: () => isPrimary && (isUndone || requests <= refusals || nowMs < doneAtMs),
-    isNeededByStore: () => nowMs < votesUntilMs,
+    isPrimary: () => isPrimary && (isUndone || requests <= refusals || clock.nowMs() < doneAtMs),
+    isNeededByStore: () => clock.nowMs() < votesUntilMs,
     decisions: { state: () => ({ view: { control: { value: { paused } } } }) },
     workflows: {
       begin: async () => ((requests += 1) <= refusals ? { refused: "no standby" } : workflow(null)),
-      read: async () => ({ ...workflow(nowMs >= doneAtMs ? "done" : null), proofs }),
+      read: async () => ({ ...workflow(clock.nowMs() >= doneAtMs ? "done" : null), proofs }),
     },
-    clock: { nowMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) },
+    clock,
     log: { info: () => void logged.push("info"), warning: () => void logged.push("warning") },
   });
-  return [requests, nowMs, ...logged];
+  return [requests, clock.nowMs(), ...logged];
 }
 
 test("only the primary switches over, and it waits for the end", async () => {

@@ -1,10 +1,8 @@
 // Runs updaters against a provider in memory, on a simulated clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import { done, type Failure, type Outcome } from "../../../core/outcome.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
 import { startLog } from "../../../platform/runtime/log.ts";
 import { exampleBalancerPlan } from "../plan-example.ts";
 import type { DnsProvider, PendingChange, PublishedName } from "./contract.ts";
@@ -12,38 +10,7 @@ import { parseMarker } from "./marker.ts";
 import { newRequestPacer } from "./request-pacer.ts";
 import { startUpdater } from "./updater.ts";
 import type { DesiredAnswers } from "./desired-answers.ts";
-
-function simulatedClock(): Clock & { advance(ms: number): Promise<void> } {
-  let nowMs = 0;
-  const sleepers = new Set<{ readonly atMs: number; readonly wake: () => void }>();
-  return {
-    nowMs: () => nowMs,
-    nowNs: () => BigInt(Math.round(nowMs * 1e6)),
-    wall: () => new Date(nowMs).toISOString(),
-    sleep: (ms, signal) =>
-      new Promise((resolve) => {
-        if (signal?.aborted) return resolve();
-        const wake = () => {
-          sleepers.delete(sleeper);
-          signal?.removeEventListener("abort", wake);
-          resolve();
-        };
-        const sleeper = { atMs: nowMs + Math.ceil(ms), wake };
-        sleepers.add(sleeper);
-        signal?.addEventListener("abort", wake);
-      }),
-    async advance(ms) {
-      const endMs = nowMs + ms;
-      for (;;) {
-        await setImmediate();
-        const [next] = [...sleepers].filter(({ atMs }) => atMs <= endMs).sort((a, b) => a.atMs - b.atMs);
-        nowMs = next?.atMs ?? endMs;
-        if (next === undefined) return;
-        next.wake();
-      }
-    },
-  };
-}
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const hostname = "ledger.example.test";
 const wanting = (
@@ -61,7 +28,7 @@ const failing = (code: Failure["code"]): Outcome<never> => ({
 });
 
 function newWorld() {
-  const clock = simulatedClock();
+  const clock = virtualClock();
   const stack = new AsyncDisposableStack();
   const world = {
     clock,
@@ -119,12 +86,12 @@ test("sites that agree make one update for each change, and few requests in betw
       updaters.map((each) => each.state().serial),
       [0, 0, 0],
     );
-    await world.clock.advance(2_000);
+    await world.clock.sleep(2_000);
     assert.equal(world.markers.length, index + 1);
   }
   assert.deepEqual(updaters[2]?.state(), { plane: "memory", state: "published", serial: 3 });
   world.requests = 0;
-  await world.clock.advance(300_000);
+  await world.clock.sleep(300_000);
   assert.deepEqual([world.requests, world.markers.length, world.errors], [30, 3, 0]);
 });
 
@@ -132,12 +99,12 @@ test("a failing provider costs one log line, keeps its answer, and is updated wh
   await using world = newWorld();
   const updater = world.start("paris");
   updater.apply(wanting("a", 1), 1);
-  await world.clock.advance(100);
+  await world.clock.sleep(100);
   world.failure = "DNS_PROVIDER_THROTTLED";
   world.requests = 0;
   for (let serial = 2; serial <= 120; serial += 1) {
     updater.apply(wanting(`b${serial}`, 1), serial);
-    await world.clock.advance(500);
+    await world.clock.sleep(500);
   }
   assert.ok(world.requests >= 6 && world.requests <= 20, `${world.requests} requests in a minute`);
   assert.deepEqual([world.errors, world.address(), updater.state().serial], [1, "a", 0]);
@@ -147,7 +114,7 @@ test("a failing provider costs one log line, keeps its answer, and is updated wh
     [false, 1, world.requests],
   );
   world.failure = null;
-  await world.clock.advance(10_100);
+  await world.clock.sleep(10_100);
   assert.deepEqual(
     [world.address(), updater.state()],
     ["b120", { plane: "memory", state: "published", serial: 120 }],
@@ -160,14 +127,14 @@ test("a pending change does not count as published, and does not delay a newer o
   world.pending = { isComplete: () => Promise.resolve(done(isComplete)) };
   const updater = world.start("paris");
   updater.apply(wanting("a", 1), 1);
-  await world.clock.advance(10_000);
+  await world.clock.sleep(10_000);
   updater.apply(wanting("b", 2), 2);
-  await world.clock.advance(100);
+  await world.clock.sleep(100);
   assert.deepEqual([world.address(), updater.state().serial, world.errors], ["b", 0, 0]);
-  await world.clock.advance(125_000);
+  await world.clock.sleep(125_000);
   assert.equal(updater.state().problem?.code, "DNS_PROVIDER_UNAVAILABLE");
   isComplete = true;
-  await world.clock.advance(10_100);
+  await world.clock.sleep(10_100);
   assert.equal(updater.state().serial, 2);
 });
 
@@ -176,7 +143,7 @@ test("a change that the provider has forgotten is not waited for", async () => {
   world.pending = { isComplete: () => Promise.resolve(failing("DNS_PROVIDER_REJECTED")) };
   const updater = world.start("paris");
   updater.apply(wanting("a", 1), 1);
-  await world.clock.advance(1_000);
+  await world.clock.sleep(1_000);
   assert.deepEqual([updater.state().serial, world.errors], [1, 1]);
 });
 
@@ -184,12 +151,12 @@ test("a permission that is revoked is noticed without any change of route", asyn
   await using world = newWorld();
   const updater = world.start("paris");
   updater.apply(wanting("a", 1), 1);
-  await world.clock.advance(100);
+  await world.clock.sleep(100);
   world.isReadOnly = true;
-  await world.clock.advance(340_000);
+  await world.clock.sleep(340_000);
   assert.deepEqual([updater.state().problem?.code, world.errors], ["DNS_PROVIDER_UNAUTHORIZED", 1]);
   world.isReadOnly = false;
-  await world.clock.advance(10_100);
+  await world.clock.sleep(10_100);
   assert.equal(updater.state().state, "published");
 });
 
@@ -198,10 +165,10 @@ test("a rejection does not delay the next change of route", async () => {
   const updater = world.start("paris");
   world.failure = "DNS_PROVIDER_REJECTED";
   updater.apply(wanting("a", 1), 1);
-  await world.clock.advance(60_000);
+  await world.clock.sleep(60_000);
   world.failure = null;
   updater.apply(wanting("b", 2), 2);
-  await world.clock.advance(10);
+  await world.clock.sleep(10);
   assert.equal(world.address(), "b");
 });
 
@@ -213,10 +180,10 @@ test("a manual change is repaired, but not by a site without a current route", a
     [wanting("a", 1), "a"],
   ] as const) {
     updater.apply(wanting("a", 1), 1);
-    await world.clock.advance(100);
+    await world.clock.sleep(100);
     updater.apply(wanted, 1);
     world.name = { ...world.name, records: [] };
-    await world.clock.advance(30_100);
+    await world.clock.sleep(30_100);
     assert.equal(world.address(), expected);
   }
 });
@@ -225,15 +192,15 @@ test("a site that stays in an old epoch reports it, and updates at once when it 
   await using world = newWorld();
   const [paris, london] = [world.start("paris"), world.start("london")];
   london.apply(wanting("new", 2), 1);
-  await world.clock.advance(100);
+  await world.clock.sleep(100);
   paris.apply(wanting("old", 1, ["london"]), 1);
-  await world.clock.advance(600_000);
+  await world.clock.sleep(600_000);
   assert.deepEqual(
     [world.address(), world.errors, paris.state().problem?.code],
     ["new", 1, "DNS_PROVIDER_FENCED"],
   );
   paris.apply(wanting("newest", 3), 2);
-  await world.clock.advance(10);
+  await world.clock.sleep(10);
   assert.equal(world.address(), "newest");
 });
 
@@ -254,10 +221,10 @@ test("whatever the delays, the published epoch never decreases, and sites that a
       const updaters = sites.map((site) => world.start(site, () => delaysMs[requests++ % delaysMs.length]!));
       for (const { site, epoch, variant, isAlone, waitMs } of steps) {
         updaters[site]?.apply(wanting(`${epoch}.${variant}`, epoch, isAlone ? sites : []), 1);
-        await world.clock.advance(waitMs);
+        await world.clock.sleep(waitMs);
       }
       for (const updater of updaters) updater.apply(wanting("final", 4), 2);
-      await world.clock.advance(120_000);
+      await world.clock.sleep(120_000);
       const epochs = world.markers.map((marker) => parseMarker([marker])!.epoch!);
       assert.deepEqual(
         epochs,
@@ -270,7 +237,7 @@ test("whatever the delays, the published epoch never decreases, and sites that a
 });
 
 test("the pacer allows a burst, and then one request for each interval", async () => {
-  const clock = simulatedClock();
+  const clock = virtualClock();
   const pace = newRequestPacer({ burst: 3, intervalMs: 1_000 }, clock);
   const times: number[] = [];
   const send = async (count: number) => {
@@ -279,7 +246,7 @@ test("the pacer allows a burst, and then one request for each interval", async (
       times.push(clock.nowMs());
     }
   };
-  await Promise.all([send(5), clock.advance(60_000)]);
-  await Promise.all([send(4), clock.advance(60_000)]);
+  await Promise.all([send(5), clock.sleep(60_000)]);
+  await Promise.all([send(4), clock.sleep(60_000)]);
   assert.deepEqual(times, [0, 0, 0, 1_000, 2_000, 60_000, 60_000, 60_000, 61_000]);
 });
