@@ -18,6 +18,7 @@ const UNTIMED = [
   "failover-histories",
   "promotion-kills",
   "safety",
+  "simulation",
   "volume-cuts",
   "volume-kills",
 ];

@@ -193,7 +193,7 @@ export async function promoteAndWait(
 }
 
 /** Bootstraps the first member as the primary and clones the others from it. */
-async function replicate([first, ...others]: readonly TestMember[]): Promise<void> {
+export async function replicate([first, ...others]: readonly TestMember[]): Promise<void> {
   if (first === undefined) return;
   expectDone(await first.perform({ kind: "found" }));
   await first.start("new");

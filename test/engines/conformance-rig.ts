@@ -20,7 +20,12 @@ export const elementAt = <T>(list: readonly T[], index: number): T => {
 export type ConformanceRig = ReturnType<typeof conformanceRig>;
 
 /** `version` is written as in a plan; null selects the newest installed version. */
-export function conformanceRig(engine: Engine, version: string | null, addresses: readonly string[]) {
+export function conformanceRig(
+  engine: Engine,
+  version: string | null,
+  addresses: readonly string[],
+  startCluster = startTestCluster,
+) {
   const acknowledged = new Map<string, string>();
   let started: TestCluster | null = null;
   const cluster = (): TestCluster => started ?? assert.fail("the members have not been started");
@@ -108,7 +113,7 @@ export function conformanceRig(engine: Engine, version: string | null, addresses
     caughtUp,
     start: async () => {
       const installed = expectDone(await engine.provision(version, timeoutSignal(280_000)));
-      started = await startTestCluster(engine, installed, addresses);
+      started = await startCluster(engine, installed, addresses);
     },
     end: async () => await started?.[Symbol.asyncDispose](),
   };

@@ -15,12 +15,14 @@ export interface ConformanceOptions {
   readonly net: number;
   /** "succession" runs only the tests that show that each replication action works with this version. */
   readonly extent: "all" | "succession";
+  /** The default runs real processes. */
+  readonly startCluster?: Parameters<typeof conformanceRig>[3];
 }
 
 /** Call this inside a dedicated suite. */
-export function conformanceTests({ engine, version, net, extent }: ConformanceOptions): void {
+export function conformanceTests({ engine, version, net, extent, startCluster }: ConformanceOptions): void {
   const addresses = [1, 2, 3].map((last) => `127.${NET}.${net}.${last}`);
-  const rig = conformanceRig(engine, version, addresses);
+  const rig = conformanceRig(engine, version, addresses, startCluster);
   before(() => rig.start());
   after(() => rig.end());
 

@@ -1,4 +1,5 @@
-// Conformance tests for the consensus store: etcd on three real members, and the in-memory store that unit tests use.
+// Conformance tests for the consensus store: etcd on three real members, the in-memory store that unit tests use, and
+// the store of the simulation.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { etcdProvisioningOptions } from "../../../src/platform/runtime/directories.ts";
@@ -16,16 +17,17 @@ import type {
 } from "../../../src/failover/store/contract.ts";
 import { openEtcdStore } from "../../../src/failover/store/etcd/store.ts";
 import { settleSwap } from "../../../src/failover/store/settle.ts";
-import { startTestCluster, type TestCluster } from "../../engines/cluster.ts";
+import { startTestCluster, type TestMember } from "../../engines/cluster.ts";
 import { NET } from "../../support/loopback.ts";
 import { until } from "../../support/until.ts";
+import { startSimulatedStore } from "../simulation/fakes/standalone.ts";
 import { createMemoryStore } from "./memory-store.ts";
 
 interface Rig extends AsyncDisposable {
   /** Opens another handle to the same store. If it has several members, `member` selects which one to query. */
   open(member?: number): ConsensusStore;
   compact(revision: number): Promise<void>;
-  readonly cluster: TestCluster | null;
+  readonly cluster: { readonly members: readonly Pick<TestMember, "freeze" | "thaw">[] } | null;
 }
 
 async function memoryRig(): Promise<Rig> {
@@ -106,6 +108,7 @@ const changesIn = (all: readonly WatchItem[]) =>
 for (const [name, start] of [
   ["in-memory", memoryRig],
   ["etcd", etcdRig],
+  ["simulated", startSimulatedStore],
 ] as const) {
   describe(`conformance of the ${name} store`, () => {
     let rig: Rig;
@@ -335,7 +338,7 @@ for (const [name, start] of [
     });
 
     // The in-memory store has no quorum to lose.
-    if (name === "etcd")
+    if (name !== "in-memory")
       test("without a quorum reads and swaps fail, and a watch ends instead of hanging", async () => {
         const { cluster } = rig;
         const [, second, third] = cluster?.members ?? [];

@@ -1,0 +1,287 @@
+// Runs one seed (docs/adr/0091-deterministic-simulation.md), and checks liveness between its phases:
+//
+//   bootstrap ─► faults and commands ─► only the lasting faults remain ─► all faults end ─► steady state
+//   healthy       safety, always         commands return; a promised       serves; healthy   no failover, no write gap
+//                                        failover happens
+import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
+import { seededRandom } from "../../../src/platform/runtime/random.ts";
+import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
+import { type Cluster, type Site, startCluster } from "./cluster.ts";
+import type { World } from "./fakes/machine.ts";
+import { SITE_FAULTS } from "./faults.ts";
+import { type InjectedFault, injectFaults, type NemesisOptions } from "./nemesis.ts";
+import { newOperator } from "./operator.ts";
+import { newOracle, type Violate } from "./oracle.ts";
+import { chooseScenario, type Scenario } from "./scenario.ts";
+
+export interface SimulationResult {
+  readonly seed: number;
+  readonly scenario: Scenario;
+  readonly violation: { readonly rule: string; readonly detail: string } | null;
+  readonly trace: readonly string[];
+  readonly simulatedMs: number;
+  readonly acknowledgedCount: number;
+  readonly epochCount: number;
+}
+
+interface Run extends NemesisOptions {
+  readonly violate: Violate;
+}
+
+const WRITE_EVERY_MS = 200;
+const POLL_MS = 250;
+const STATUS_POLL_MS = 1_000;
+const SERVES_WITHIN_MS = 60_000;
+const HEALTHY_WITHIN_MS = 90_000;
+const COMMAND_MAX_MS = 120_000;
+/** How long an operator watches an outage before acting. */
+const PATIENCE_MS = 8_000;
+const WRITE_GAP_MAX_MS = 1_500;
+
+const nowMsOf = ({ cluster }: Run): number => cluster.world.time.nowMs();
+
+async function holdsWithin(
+  run: Run,
+  ms: number,
+  holds: () => boolean | Promise<boolean>,
+  pollMs = POLL_MS,
+): Promise<boolean> {
+  const deadlineMs = nowMsOf(run) + ms;
+  while (!(await holds())) {
+    if (nowMsOf(run) >= deadlineMs) return false;
+    await run.sleep(pollMs);
+  }
+  return true;
+}
+
+function servesWithin(run: Run, ms: number): Promise<boolean> {
+  const sinceMs = nowMsOf(run);
+  return holdsWithin(run, ms, () => run.oracle.acknowledgedAtMs() > sinceMs);
+}
+
+async function expectService(run: Run, when: string): Promise<void> {
+  if (!(await servesWithin(run, SERVES_WITHIN_MS)))
+    run.violate("no service", `no write succeeded within ${SERVES_WITHIN_MS} ms ${when}`);
+}
+
+async function expectCommandsToReturn(run: Run): Promise<void> {
+  if (!(await holdsWithin(run, COMMAND_MAX_MS, () => run.operator.running().length === 0)))
+    run.violate(
+      "command hangs",
+      `${run.operator.running().join(", ")} did not return within ${COMMAND_MAX_MS} ms`,
+    );
+}
+
+/** With two data sites, `whenReplicaLost: block` can never survive the loss of one, and the status rightly says so. */
+function isHealthy({ layout, plan }: Scenario, { asPromised, phase, sites }: WorkloadStatus): boolean {
+  const { acknowledgements, whenReplicaLost } = plan.strategy;
+  const needsBothSites =
+    layout.startsWith("two sites") && acknowledgements > 0 && whenReplicaLost !== "continue";
+  const isReady = ({ role, data, problems }: WorkloadStatus["sites"][number]) =>
+    role !== "down" &&
+    role !== "unknown" &&
+    (role === "witness" || data === "yes") &&
+    problems.every(({ severity }) => severity !== "blocking");
+  return phase === "serving" && sites.every(isReady) && (needsBothSites || asPromised === true);
+}
+
+async function expectHealth(run: Run, when: string): Promise<void> {
+  if (
+    await holdsWithin(
+      run,
+      HEALTHY_WITHIN_MS,
+      async () => isHealthy(run.cluster.scenario, await run.operator.status()),
+      STATUS_POLL_MS,
+    )
+  )
+    return;
+  const { conditions, sites } = await run.operator.status();
+  const reasons = [
+    ...conditions.filter(({ status }) => status !== "True").map(({ type, message }) => `${type}: ${message}`),
+    ...sites.flatMap(({ site, problems }) => problems.map(({ code }) => `${site}: ${code}`)),
+  ];
+  run.violate("not healthy", `${HEALTHY_WITHIN_MS} ms ${when}: ${reasons.join("; ")}`);
+}
+
+async function expectSteadyState(run: Run, ms: number): Promise<void> {
+  const { oracle } = run;
+  const epochCount = oracle.openings.length;
+  const isDisturbed = () =>
+    oracle.openings.length > epochCount || nowMsOf(run) - oracle.acknowledgedAtMs() > WRITE_GAP_MAX_MS;
+  if (await holdsWithin(run, ms, isDisturbed))
+    run.violate(
+      "unsteady",
+      oracle.openings.length > epochCount
+        ? "a failover happened without a fault"
+        : "writes stopped without a fault",
+    );
+}
+
+async function expectSwitchover(run: Run): Promise<void> {
+  const { cluster, oracle, operator } = run;
+  const standbys = cluster.sites.filter((site) => !site.isWitness && site !== oracle.openings.at(-1)?.site);
+  const exitCode = await operator.run({ kind: "switchover", to: cluster.world.random.pick(standbys).name });
+  if (exitCode !== 0) run.violate("switchover fails", `without a fault, it exited with ${exitCode}`);
+}
+
+const hasLostDisk = (faults: readonly InjectedFault[]): boolean =>
+  faults.some(({ name }) => name === "lost disk");
+
+/** Whether the plan promises to ride out these faults without an operator. */
+function isSurvivable({ cluster, operator }: Run, faults: readonly InjectedFault[]): boolean {
+  const { layout, plan } = cluster.scenario;
+  const { trigger, acknowledgements, whenReplicaLost } = plan.strategy;
+  const lasting = faults.filter(({ isLasting }) => isLasting);
+  return (
+    (layout === "three sites" || layout === "five sites") &&
+    trigger === "automatic" &&
+    acknowledgements > 0 &&
+    whenReplicaLost !== "continue" &&
+    new Set(lasting.map(({ site }) => site)).size === 1 &&
+    lasting.some(({ name }) => name in SITE_FAULTS) &&
+    !hasLostDisk(faults) &&
+    operator.requests.every(({ kind }) => kind !== "pause" && kind !== "fence")
+  );
+}
+
+async function endureLastingFaults(run: Run, faults: readonly InjectedFault[]): Promise<void> {
+  const { cluster, operator } = run;
+  const lasting = faults.filter(({ isLasting }) => isLasting);
+  const survivors = cluster.sites.filter((site) => lasting.every((fault) => fault.site !== site));
+  const voters = cluster.sites.filter((site) =>
+    lasting.every((fault) => fault.site !== site || !(fault.name in SITE_FAULTS)),
+  );
+  const survivor = survivors.find(({ isWitness }) => !isWitness);
+  if (lasting.length === 0 || survivor === undefined) return;
+  if (isSurvivable(run, faults)) await expectService(run, "after the loss of one site");
+  const isServing = await servesWithin(run, cluster.world.random.below(PATIENCE_MS));
+  if (2 * voters.length > cluster.sites.length) {
+    if (!isServing) void operator.run({ kind: "failover", allowDataLoss: true });
+    // A member without data, or one that has yet to join, has no vote.
+    if (!hasLostDisk(faults)) await expectCommandsToReturn(run);
+  } else if (!isServing && !hasLostDisk(faults)) {
+    const lost = cluster.sites.filter((site) => !voters.includes(site)).map(({ name }) => name);
+    await operator.declareLost(survivor.name, lost);
+  }
+}
+
+/** Undoes what operators have asked for, and decides what the plan leaves to them. */
+async function recover(run: Run, faults: readonly InjectedFault[]): Promise<void> {
+  const { cluster, operator } = run;
+  const insist = (request: Parameters<typeof operator.run>[0]) =>
+    holdsWithin(run, COMMAND_MAX_MS, async () => (await operator.run(request)) === 0, STATUS_POLL_MS);
+  await expectCommandsToReturn(run);
+  const fenced = new Set(
+    operator.requests.flatMap(({ kind, site }) => (kind === "fence" ? (site ?? []) : [])),
+  );
+  for (const site of fenced) await insist({ kind: "unfence", site });
+  if (operator.requests.some(({ kind }) => kind === "pause")) await insist({ kind: "resume" });
+  const { trigger, acknowledgements, whenReplicaLost } = cluster.scenario.plan.strategy;
+  const mayLackWrites = hasLostDisk(faults) && (acknowledgements === 0 || whenReplicaLost === "continue");
+  if (trigger === "human" || mayLackWrites)
+    for (let tries = 0; tries < 3 && !(await servesWithin(run, PATIENCE_MS)); tries += 1)
+      await operator.run({ kind: "failover", allowDataLoss: mayLackWrites });
+}
+
+async function runPhases(run: Run): Promise<void> {
+  const { cluster, oracle, operator } = run;
+  const { random, trace } = cluster.world;
+  await expectService(run, "after the first start");
+  await expectHealth(run, "after the first start");
+  if (random.below(8) === 0) {
+    await expectSteadyState(run, 6_000);
+    await expectSwitchover(run);
+  } else {
+    const faults = await injectFaults(run);
+    trace("run", "only the lasting faults remain");
+    await endureLastingFaults(run, faults);
+    for (const { heal } of faults) heal();
+    trace("run", "all faults have ended");
+    await recover(run, faults);
+  }
+  await expectService(run, "after the faults had ended");
+  // A fault may have begun a failover that has not shown yet.
+  await run.sleep(3_000);
+  await expectCommandsToReturn(run);
+  await expectHealth(run, "after the faults had ended");
+  await expectService(run, "although the workload is reported as healthy");
+  await expectSteadyState(run, 4_000);
+  oracle.checkFinalData();
+  await operator.checkHistory();
+  operator.checkRefusals();
+}
+
+export const scenarioOf = (seed: number): Scenario => chooseScenario(seededRandom(seed));
+
+/** Runs must not overlap in one process, because an unhandled rejection is attributed to the current one. */
+export async function simulate(seed: number): Promise<SimulationResult> {
+  const time = startVirtualTime();
+  const random = seededRandom(seed);
+  const scenario = chooseScenario(random);
+  const trace = [`seed ${seed}: ${scenario.description}`];
+  const ended = Promise.withResolvers<SimulationResult["violation"]>();
+  let onMilestone: ((site: string) => void) | null = null;
+  const world: World = {
+    time,
+    random,
+    trace: (source, message) =>
+      void trace.push(`${(time.nowMs() / 1_000).toFixed(3).padStart(8)} ${source.padEnd(10)} ${message}`),
+    milestone(site, message) {
+      world.trace(site, message);
+      onMilestone?.(site);
+    },
+  };
+  const violate: Violate = (rule, detail) => {
+    world.trace("VIOLATION", `${rule}: ${detail}`);
+    time.stop();
+    ended.resolve({ rule, detail });
+  };
+  const onCrash = (cause: unknown) =>
+    violate("crash", cause instanceof Error ? String(cause.stack) : String(cause));
+  const oracle = newOracle(world, scenario, () => cluster.sites, violate);
+  const cluster: Cluster = startCluster(world, scenario, { ...oracle, onCrash });
+  const nextMilestone = (ms: number) =>
+    new Promise<Site | null>((resolve) => {
+      let skippedCount = random.below(random.pick([2, 8, 24]));
+      time.after(ms, () => resolve(null));
+      onMilestone = (name) => {
+        // The fakes report milestones from quiet timers. Their own are rare, so none is skipped.
+        skippedCount -= 1;
+        if (skippedCount < 0)
+          time.after(0, () => resolve(cluster.sites.find((site) => site.name === name) ?? null));
+      };
+    });
+  function keepWriting(): void {
+    oracle.write();
+    time.afterQuietly(WRITE_EVERY_MS, keepWriting);
+  }
+  keepWriting();
+
+  process.on("unhandledRejection", onCrash);
+  const operator = newOperator(cluster, oracle, violate);
+  runPhases({ cluster, oracle, operator, violate, nextMilestone, sleep: clockOn(time).sleep }).then(
+    () => ended.resolve(null),
+    onCrash,
+  );
+  const violation = await ended.promise;
+  time.stop();
+  process.off("unhandledRejection", onCrash);
+  return {
+    seed,
+    scenario,
+    violation,
+    trace,
+    simulatedMs: time.nowMs(),
+    acknowledgedCount: oracle.acknowledgedCount(),
+    epochCount: oracle.openings.length,
+  };
+}
+
+const TRACE_END_LINES = 60;
+
+export const describeViolation = ({ seed, scenario, violation, trace }: SimulationResult): string =>
+  [
+    `seed ${seed} (${scenario.description}): ${violation?.rule}: ${violation?.detail}`,
+    ...trace.slice(-TRACE_END_LINES),
+    `replay: sh scripts/run-node test/failover/simulation/replay.ts ${seed}`,
+  ].join("\n");

@@ -1,0 +1,33 @@
+// Runs the production agents in the deterministic simulation on fixed seeds. bench/simulation.ts runs many more.
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { describeViolation, simulate } from "./simulate.ts";
+
+const SEEDS = Array.from({ length: 30 }, (_, index) => index + 1);
+
+for (const seed of SEEDS)
+  test(`seed ${seed} violates neither safety nor liveness`, async () => {
+    const result = await simulate(seed);
+    assert.equal(result.violation, null, describeViolation(result));
+  });
+
+test("a seed gives the same trace every time, and another seed a different one", async () => {
+  const traceOf = async (seed: number) => (await simulate(seed)).trace.join("\n");
+  const first = await traceOf(4);
+  assert.match(first, / fault /);
+  assert.notEqual(await traceOf(3), first);
+  assert.equal(await traceOf(4), first);
+});
+
+test("the agent and its clients use no real timer, which would make a seed's trace vary", () => {
+  const notSimulated = /\.test\.ts$|\/(health|hooks)\/|\/secure-workload\.ts$/;
+  const files = globSync("src/failover/{agent,client}/**/*.ts").filter((file) => !notSimulated.test(file));
+  assert.ok(files.length > 0);
+  assert.deepEqual(
+    files.filter((file) =>
+      /AbortSignal\.timeout|setTimeout|setInterval|systemClock/.test(readFileSync(file, "utf8")),
+    ),
+    [],
+  );
+});
