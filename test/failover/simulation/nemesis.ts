@@ -100,7 +100,7 @@ export async function injectFaults({
       if (random.below(4) === 0) void sleep(random.below(500)).then(() => operator.run(request));
     } else {
       const site =
-        random.pick([milestoneSite, milestoneSite, primary(), primary(), storeLeader(), null]) ??
+        random.pick([milestoneSite, milestoneSite, primary(), primary(), storeLeader() ?? null, null]) ??
         random.pick(sites);
       injectAny(site, lastingShare);
     }
