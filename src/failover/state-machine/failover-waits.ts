@@ -1,6 +1,7 @@
-// Times the waits of a failover. The last two apply only with enforced regions (docs/adr/0071). Pure.
+// Times the waits of a failover. The last two apply with enforced regions (docs/adr/0071). Pure.
 //
 //   the coordinator, for the voters' seals      RESTARTED_PRIMARY_WAIT_MS from a restarted primary's seal
+//   the coordinator, for a preferred seal       like the next, between distant sites (`mayChooseTooEarly`)
 //   the coordinator, for a neighbour's seal     one renewal interval, which starts again with every other seal
 //   the new primary, for standbys to follow     STANDBY_STALLED_MS; with "block" the wait has no end, and is not timed
 import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
@@ -8,6 +9,10 @@ import { currentSeals } from "./cluster-view.ts";
 import { isRestartedPrimaryUnchecked, RESTARTED_PRIMARY_WAIT_MS } from "./restarted-primary.ts";
 import { type FailoverState, whenReplicaLostNow } from "./site-state.ts";
 import { linkTimeoutMs, renewalPeriodMs } from "../../core/failover/link-timings.ts";
+
+/** With an estimated loss, the first seal can be enough, and a distant site's may arrive before that of a preferred one. */
+export const mayChooseTooEarly = ({ view, settings }: Pick<FailoverState, "view" | "settings">): boolean =>
+  settings.timings.excessRoundTripMs !== undefined && view?.epoch?.value.acceptedLoss?.upTo !== undefined;
 
 function currentWait({
   site,
@@ -20,13 +25,13 @@ function currentWait({
   const isChoosing = phase === "sealing" && coordinator === site;
   if (isChoosing && isRestartedPrimaryUnchecked(view))
     return { name: `epoch ${epoch}, restarted primary`, lengthMs: RESTARTED_PRIMARY_WAIT_MS };
-  if (settings.regions === undefined) return null;
-  if (isChoosing)
+  if (isChoosing && (settings.regions !== undefined || mayChooseTooEarly({ view, settings })))
     return {
       name: `epoch ${epoch}, ${currentSeals(view).length} seals`,
       lengthMs: renewalPeriodMs(settings.timings),
     };
   if (
+    settings.regions !== undefined &&
     phase === "named" &&
     member.promotedEpoch === epoch &&
     whenReplicaLostNow({ settings, view }) === "continue"

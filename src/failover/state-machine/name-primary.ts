@@ -3,6 +3,7 @@ import type { EpochRecord } from "../../core/failover/epoch-records.ts";
 import { newLease } from "../../core/failover/lease-timings.ts";
 import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
 import { currentSeals } from "./cluster-view.ts";
+import { mayChooseTooEarly } from "./failover-waits.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
 import { neighboursOf, sharesRegion } from "./regions.ts";
 import { isRestartedPrimaryUnchecked, withRestartChecks } from "./restarted-primary.ts";
@@ -33,11 +34,11 @@ function neighboursOfOldPrimary({ state, view, epochRecord, synchronousSet }: Sw
 const isWaitRunning = ({ state, nowMs }: SwapContext): boolean =>
   nowMs < (state.failoverWait?.untilMs ?? nowMs);
 
-/** A neighbour is not a voter, and may have failed with the primary, so the wait for its seal is short. */
-function awaitsNeighbour(context: SwapContext, neighbours: readonly string[]): boolean {
+/** A preferred site may have failed with the primary, so the wait for its seal is short. */
+function awaitsSeal(context: SwapContext, sites: readonly string[]): boolean {
   const { view, epochRecord } = context;
   const isUnsealed = (site: string) => view.seals[site]?.value.epoch !== epochRecord.epoch;
-  return isWaitRunning(context) && neighbours.some(isUnsealed);
+  return isWaitRunning(context) && sites.some(isUnsealed);
 }
 
 export function namePrimary(context: SwapContext): ProposedSwap | null {
@@ -71,7 +72,12 @@ export function namePrimary(context: SwapContext): ProposedSwap | null {
   if (choice.kind === "wait") return null;
   if (isImpaired(choice.primary, view) && awaitsUnimpairedSite(context)) return null;
   const leavesRegion = !sharesRegion(state.settings.regions, choice.primary, synchronousSet.primary);
-  if (switchoverTarget === null && leavesRegion && awaitsNeighbour(context, neighbours)) return null;
+  if (switchoverTarget === null && leavesRegion && awaitsSeal(context, neighbours)) return null;
+  const betterSites = promotableSites(
+    preferredSites.slice(0, preferredSites.indexOf(choice.primary)),
+    view,
+  ).filter((site) => site !== synchronousSet.primary);
+  if (mayChooseTooEarly(state) && awaitsSeal(context, betterSites)) return null;
   const namedRecord: EpochRecord = { ...epochRecord, phase: "named", primary: choice.primary };
   return {
     purpose: "name-primary",
