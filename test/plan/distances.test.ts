@@ -10,6 +10,7 @@ import {
 import { linkProblems } from "../../src/core/failover/link-problems.ts";
 import { planDelay, planLeaseTimings, ROUND_TRIP_MAX_MS } from "../../src/core/failover/link-timings.ts";
 import { assessLink, linkDeviationProblems } from "../../src/failover/agent/link-monitor.ts";
+import { settingDigest, settingDigests } from "../../src/network/balancer/status/settings.ts";
 import { analysePlan } from "../../src/plan/analysis/analyse.ts";
 import { parsePlan, parsePlanSource } from "../../src/plan/parse.ts";
 import { planTextWithLinks, planWithLinks } from "../support/plan-with-links.ts";
@@ -69,7 +70,7 @@ test("a lease never outgrows the RPO that whenBehind enforces, and check names t
   assert.equal(leaseDurationMs(planLeaseTimings(planWithLinks(FAR, strict("2s")))), 1_000);
   assert.match(
     String(await checkErrors(FAR, strict("2s"))),
-    /whenBehind: set each objective's rpo to 4.3s or more/,
+    /whenBehind: set the rpo for a site or region to 4.3s or more/,
   );
   assert.deepEqual(await checkErrors(FAR, strict("4.3s")), []);
 });
@@ -98,5 +99,25 @@ test("status warns of a measured round trip only if it changes the timeouts", ()
   assert.deepEqual(
     [warns(10, 45), warns(10, 0), warns(45, 60), warns(280, 300)],
     [false, false, false, false],
+  );
+});
+
+test("an objective for a node does not shorten the lease", () => {
+  const { strategy, objectives } = asynchronous("1m", { whenBehind: "throttle" });
+  const withNode = [...objectives, { survive: "node", rto: "30s", rpo: "1s" }];
+  assert.equal(
+    leaseDurationMs(planLeaseTimings(planWithLinks(FAR, { strategy, objectives: withNode }))),
+    4_220,
+  );
+});
+
+test("a distant balancer's health timings are not compared with those of release 0.1.0", () => {
+  const near = planWithLinks([10, 10, 14]);
+  const { check, timing } = near.balancer;
+  assert.equal(settingDigests(near)["balancer.health"], settingDigest([check, timing]));
+  assert.equal(settingDigests(planWithLinks(FAR))["balancer.health"], undefined);
+  assert.notDeepEqual(
+    settingDigests(planWithLinks(FAR)),
+    settingDigests(planWithLinks(FAR, { "balancer.health": { interval: "1s", timeout: "1s" } })),
   );
 });

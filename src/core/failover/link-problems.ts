@@ -62,7 +62,7 @@ function leaseProblems(plan: Plan, excessMs: number): LinkProblem[] {
     {
       path: ["spec", "strategy", "whenBehind"],
       reason: `${links} need a lease of ${show(leaseMs)}, with which whenBehind cannot enforce the RPO objective`,
-      remedy: `set each objective's rpo to ${show(2 * leaseMs)} or more, or remove whenBehind`,
+      remedy: `set the rpo for a site or region to ${show(2 * leaseMs)} or more, or remove whenBehind`,
     },
   ];
 }

@@ -77,7 +77,9 @@ type LeasePlan = Pick<Plan, "links" | "strategy" | "objectives">;
 /** An isolated asynchronous primary acknowledges writes until its lease ends, so the lease may take only half of the RPO. */
 function affordableGrowthMs({ strategy, objectives }: LeasePlan): number {
   if (strategy.acknowledgements !== 0) return Infinity;
-  const rposMs = objectives.map(({ recoveryPointMs }) => recoveryPointMs);
+  const rposMs = objectives
+    .filter(({ survive }) => survive === "site" || survive === "region")
+    .map(({ recoveryPointMs }) => recoveryPointMs);
   return Math.max(0, Math.min(...rposMs) / 2 - leaseDurationMs(DEFAULT_LEASE_TIMINGS));
 }
 

@@ -1,6 +1,7 @@
 // Detects a balancer that runs another version of the plan. A balancer reads its plan only when it starts. Pure.
 import { createHash } from "node:crypto";
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
+import { planDelay } from "../../../core/failover/link-timings.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { canonicalJson } from "../../../core/text/canonical-json.ts";
 
@@ -19,7 +20,10 @@ export function settingDigests(plan: RoutingPlan): Readonly<Record<string, strin
     "balancer.port": balancer.port,
     "balancer.policy": balancer.policy,
     "balancer.targets": balancer.targets,
-    "balancer.health": [balancer.check, balancer.timing],
+    // Between distant sites, release 0.1.0 has other default timings for the same plan.
+    ...(planDelay(plan).excessRoundTripMs === undefined
+      ? { "balancer.health": [balancer.check, balancer.timing] }
+      : { "balancer.health.http": balancer.check, "balancer.health.timeout": balancer.timing }),
     "balancer.health.commit": balancer.commitCheck,
     "balancer.readers": [balancer.readHostname, balancer.readers],
     "balancer.services": balancer.services,
