@@ -9,7 +9,7 @@ const EXIT_CODES = [
   ["1", "The answer is no: not healthy, objective missed, consistency violated."],
   ["2", "Wrong usage or invalid input."],
   ["3", "The command could not run or complete."],
-  ["4", "A safety rule refused the command."],
+  ["4", "A safety rule refused the command, and nothing has changed."],
   ["5", "The result is unknown. Never treat it as success."],
   ["130", "The command was interrupted."],
 ];

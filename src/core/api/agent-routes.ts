@@ -71,6 +71,7 @@ export const AGENT_ROUTES = {
       401: refusalSchema,
       403: refusalSchema,
       409: refusalSchema,
+      503: refusalSchema,
     },
   },
   workflow: {
@@ -90,6 +91,7 @@ export const AGENT_ROUTES = {
       401: refusalSchema,
       403: refusalSchema,
       409: refusalSchema,
+      503: refusalSchema,
     },
   },
   operation: {
@@ -135,6 +137,7 @@ export const AGENT_ROUTES = {
       401: refusalSchema,
       403: refusalSchema,
       409: refusalSchema,
+      503: refusalSchema,
     },
   },
   tlsStage: {

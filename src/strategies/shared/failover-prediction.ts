@@ -45,7 +45,10 @@ const DEGRADE_MS = 3_000;
 const MEASURED_LINK_MS = 14;
 /** A promotion writes three epoch records and renews the lease once. This is a count; it has not been measured. */
 const STORE_ROUND_TRIPS = 4;
-/** Between distant sites, the store's reads and the clients' first commit no longer hide behind local work (bench/distance.ts). */
+/**
+ * Between distant sites, the store's reads and the clients' first commit no longer hide behind local work. This count and the next
+ * are rough: both were fitted to one PostgreSQL run of bench/distance.ts on a busy machine.
+ */
 const DISTANT_ROUND_TRIPS = 6;
 /** A synchronous primary serves only once a standby has checked it, connected to it and flushed the promotion. */
 const FOLLOW_ROUND_TRIPS = 26;

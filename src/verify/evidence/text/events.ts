@@ -52,7 +52,7 @@ function describeKnownEvent(event: TimelineEvent): EventDescription {
     case "workflow-step":
       return change(`${event.workflow}, ${event.step}: ${event.what}`);
     case "store-leader-moved":
-      return plain(`consensus store leadership moved to ${event.to}, away from the primary's site`);
+      return plain(`consensus store leadership moved to ${event.to}`);
     case "loss-judged":
       return event.within
         ? change(`data loss check for failover from ${event.from}: ${event.what}`)
