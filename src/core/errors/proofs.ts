@@ -58,7 +58,7 @@ export const PROOF_ERRORS = {
   REHEARSAL_BACKUP_STALE: {
     exitCodes: [1, 5],
     meaning:
-      "The name or the time of the newest dump shows that it is older than --max-age, the RPO objective or the intervals of the earlier dumps allow; a single dump may be 26 hours old if the rehearsal has --name or keeps records. Or a scheduled test restored data that is older than the rehearsal's RPO objective or, without one, the schedule's interval and grace period. The backups may have stopped.",
+      "The name or the time of the newest dump shows that it is older than --max-age, the RPO objective or the intervals of the earlier dumps allow; without earlier dumps, the limit is 26 hours for a directory or pattern of dated dumps, and if the rehearsal has --name or keeps records. Or a scheduled test restored data that is older than the rehearsal's RPO objective or, without one, the schedule's interval and grace period. The backups may have stopped.",
     remedy:
       "Check the job that takes the backups. If data of this age is acceptable, raise --max-age, or set spec.objectives.rpo in the rehearsal file.",
   },

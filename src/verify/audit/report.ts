@@ -5,6 +5,7 @@ import {
   describeTest,
   hasRun,
   isDatedInFuture,
+  isUntested,
   latestTimeOf,
   type ProofRecord,
   type Proofs,
@@ -65,7 +66,9 @@ export interface RunCounts {
   readonly passed: number;
   readonly failed: number;
   readonly inconclusive: number;
-  /** Attempts that could not begin or were interrupted. */
+  /** Rehearsals whose host could not test the backup. */
+  readonly untested: number;
+  /** Other attempts that could not begin or were interrupted. */
   readonly unfinished: number;
 }
 
@@ -171,7 +174,8 @@ function countRuns(attempts: readonly ProofRecord[], data: ProofRecord["scope"][
     passed: count("passed"),
     failed: count("failed"),
     inconclusive: count("inconclusive"),
-    unfinished: records.filter((record) => !hasRun(record)).length,
+    untested: records.filter(isUntested).length,
+    unfinished: records.filter((record) => !hasRun(record) && !isUntested(record)).length,
   };
 }
 

@@ -58,11 +58,12 @@ const listCounts = (counts: readonly (readonly [number, string])[]): string =>
 export const totalOf = (counts: RunCounts | AuditReport["summary"]["due"]): number =>
   Object.values(counts).reduce((sum: number, count: number) => sum + count, 0);
 
-export const describeRuns = ({ passed, failed, inconclusive, unfinished }: RunCounts): string =>
+export const describeRuns = ({ passed, failed, inconclusive, untested, unfinished }: RunCounts): string =>
   listCounts([
     [passed, "passed"],
     [failed, "failed"],
     [inconclusive, "inconclusive"],
+    [untested, "could not be tested"],
     [unfinished, "did not finish"],
   ]);
 
@@ -82,9 +83,15 @@ export const describeIncidents = (report: AuditReport): string =>
     ),
   );
 
-const listNames = (names: readonly string[]): string =>
-  names.slice(0, NAMES_MAX).join("; ") +
-  (names.length > NAMES_MAX ? `; and ${names.length - NAMES_MAX} more` : "");
+function listNames(repeated: readonly string[]): string {
+  const names = [...Map.groupBy(repeated, (name) => name)].map(([name, { length }]) =>
+    length === 1 ? name : `${name} (${formatCount(length)} times)`,
+  );
+  return (
+    names.slice(0, NAMES_MAX).join("; ") +
+    (names.length > NAMES_MAX ? `; and ${names.length - NAMES_MAX} more` : "")
+  );
+}
 
 export interface Finding {
   /** False for a limit of the evidence, rather than something that went wrong. */

@@ -36,19 +36,36 @@ const backupsOf = (sources: readonly SourceResult[]): NonNullable<ProofRecord["b
         },
   );
 
+const CAUSE_MAX = 1_000;
+/** Outlast words these causes from names, counts and times alone. Any other may quote a program's output, and so a row. */
+const CODES_WITH_SAFE_CAUSE: readonly string[] = [
+  "BACKUP_UNFINISHED",
+  "DUMP_FILTERED",
+  "DUMP_OMITTED",
+  "INVENTORY_SHRANK",
+  "NO_BACKUP",
+  "OBJECTIVE_MISSED",
+  "REHEARSAL_BACKUP_STALE",
+];
+
+const reasonOf = ({ code, cause }: RehearsalResult["status"]["problems"][number]) =>
+  CODES_WITH_SAFE_CAUSE.includes(code) || (code === "DUMP_UNREADABLE" && /^[^:\n]+ is empty$/.test(cause))
+    ? { code, message: cause.slice(0, CAUSE_MAX) }
+    : reasonOfCode(code);
+
 /** An untested backup is recorded as a run that could not begin, so that it counts neither as a failure nor as a run that was due. */
 function resultOf({ outcome, rtoMs, rpoMs, problems }: RehearsalResult["status"]): ProofFacts["result"] {
   const isUntested = outcome === "untested";
-  const codes = new Set([...(isUntested ? ["HOST_CANNOT_TEST"] : []), ...problems.map(({ code }) => code)]);
+  const reasons = [...(isUntested ? [reasonOfCode("HOST_CANNOT_TEST")] : []), ...problems.map(reasonOf)];
   return {
     outcome: isUntested ? "not-started" : outcome,
     rtoMs,
     rpoMs,
-    reasons: [...codes].map(reasonOfCode),
+    reasons: [...new Map(reasons.map((each) => [`${each.code} ${each.message}`, each])).values()],
   };
 }
 
-/** The output of checks and the messages of errors stay in the report, because they may quote rows. */
+/** The output of checks and the messages of programs stay in the report, because they may quote rows. */
 export const rehearsalProof = (
   subject: ProofSubject,
   { metadata, status }: RehearsalResult,

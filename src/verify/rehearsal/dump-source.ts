@@ -22,6 +22,7 @@ export interface DumpBackup extends DumpPart {
   readonly identity: BackupIdentity;
   /** What the names and times of the files show. */
   readonly problems: readonly Problem[];
+  readonly hasAgeLimit: boolean;
   /** The last dump of each database that the job used to write, and that this backup lacks. */
   readonly discontinuedDumps: readonly string[];
   /** The time that it took to find, fetch and unpack. */
@@ -64,17 +65,28 @@ function partsOf(dumps: readonly UnpackedDump[], { name, dump }: SourceSpec): Du
     .map((each) => ({ file: each.file, header: each.header, database: databaseOf(each) }));
 }
 
+/** Pure. Null if the backup may have any age, or if its files do not show one. */
+function ageLimitMs(
+  { latestMs, intervalMs, isOfDatedSeries }: ObtainedBackup,
+  { maxAgeMs, rpoMs, expectsRecentDumps }: AgeLimits & Pick<SourceSpec, "maxAgeMs">,
+): number | null {
+  if (latestMs === null) return null;
+  const usualMs =
+    intervalMs !== null || isOfDatedSeries || expectsRecentDumps
+      ? Math.max(DEFAULT_AGE_MIN_MS, INTERVALS_ALLOWED * (intervalMs ?? 0))
+      : null;
+  return maxAgeMs === undefined ? (rpoMs ?? usualMs) : Math.min(maxAgeMs, rpoMs ?? maxAgeMs);
+}
+
 /** Pure. A file's time can show that its data is too old, but never that it is new enough. */
 function staleDumpProblems(
-  { identity, latestMs, intervalMs }: Omit<ObtainedBackup, "dumps" | "omitted">,
-  { maxAgeMs, rpoMs, expectsRecentDumps }: AgeLimits & Pick<SourceSpec, "maxAgeMs">,
+  obtained: ObtainedBackup,
+  limits: AgeLimits & Pick<SourceSpec, "maxAgeMs">,
   nowMs: number,
 ): Problem[] {
-  const usualMs =
-    intervalMs === null && !expectsRecentDumps
-      ? null
-      : Math.max(DEFAULT_AGE_MIN_MS, INTERVALS_ALLOWED * (intervalMs ?? 0));
-  const limitMs = maxAgeMs === undefined ? (rpoMs ?? usualMs) : Math.min(maxAgeMs, rpoMs ?? maxAgeMs);
+  const { identity, latestMs, intervalMs } = obtained;
+  const { maxAgeMs, rpoMs } = limits;
+  const limitMs = ageLimitMs(obtained, limits);
   if (latestMs === null || limitMs === null || nowMs - latestMs <= limitMs) return [];
   const origin =
     limitMs === maxAgeMs
@@ -157,12 +169,9 @@ export async function resolveDumps(
       "--max-age, maxAge",
       "set dump.timeQuery and spec.objectives.rpo in a rehearsal file instead",
     );
+  const ageLimits = { ...limits, maxAgeMs: spec.maxAgeMs };
   const problems = [
-    ...staleDumpProblems(
-      obtained,
-      { ...limits, maxAgeMs: spec.maxAgeMs },
-      Date.parse(context.clock.wall()) - fetchMs,
-    ),
+    ...staleDumpProblems(obtained, ageLimits, Date.parse(context.clock.wall()) - fetchMs),
     ...omittedDumpProblems(omitted),
   ];
   // The globals do not state a version.
@@ -178,6 +187,7 @@ export async function resolveDumps(
     following,
     identity,
     problems,
+    hasAgeLimit: ageLimitMs(obtained, ageLimits) !== null,
     discontinuedDumps,
     fetchMs,
   };

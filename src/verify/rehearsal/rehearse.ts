@@ -200,6 +200,25 @@ async function resolveWithProgress(
   return await resolveSources(spec, directory, context);
 }
 
+/** Pure. */
+function ageLimitations(
+  { objectives, isScheduled }: RehearsalSpec,
+  sources: Observations["sources"],
+  dumps: readonly (DumpBackup & { readonly name: string })[],
+): string[] {
+  if (objectives.rpoMs !== null || isScheduled === true) return [];
+  const names = sources
+    .filter(
+      ({ name, isRestored }) => isRestored && !dumps.some((dump) => dump.name === name && dump.hasAgeLimit),
+    )
+    .map(({ name }) => name);
+  return names.length === 0
+    ? []
+    : [
+        `No age limit (${names.join(", ")}): a backup of any age would pass. Set an RPO objective, or --max-age for a dump file.`,
+      ];
+}
+
 async function run(
   spec: RehearsalSpec,
   baselineOptions: BaselineOptions,
@@ -260,7 +279,11 @@ async function run(
   if (steps !== null && !hasEnded()) await recordAftermath(steps).catch(recordFailure);
 
   const { endPhase: _endPhase, addProblems: _addProblems, ...observed } = journal;
-  const limitations = [...observed.limitations, ...hostFileLimitations(spec, hostData, observed.sources)];
+  const limitations = [
+    ...observed.limitations,
+    ...hostFileLimitations(spec, hostData, observed.sources),
+    ...ageLimitations(spec, observed.sources, dumps),
+  ];
   const origin = { outlastVersion: outlastVersion(), host: hostname(), user: systemUserName() };
   const result = concludeRehearsal(
     spec,

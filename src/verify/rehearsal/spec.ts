@@ -23,6 +23,8 @@ export interface RehearsalSpec {
   readonly objectives: { readonly rtoMs: number | null; readonly rpoMs: number | null };
   /** The run is one of a series that nothing else keeps from passing on an old dump, so even a single dump has an age limit. */
   readonly expectsRecentDumps?: boolean;
+  /** A schedule limits the age of the data. */
+  readonly isScheduled?: boolean;
 }
 
 /** A backup to restore. */

@@ -84,7 +84,7 @@ export async function restoreSource(
   const { name } = spec;
   const directory = dataDirectoryOf(context.workspace, name);
   if (backup.kind === "dump") {
-    context.progress(`${name}: loading the dump, ${formatBackupSize(bytes)}`);
+    context.progress(`${name}: loading the backup, ${formatBackupSize(bytes)}`);
     const { file, header, database, following } = backup;
     const target = {
       database,

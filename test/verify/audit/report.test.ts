@@ -39,8 +39,8 @@ test("a year lists every due test, the failure with its retest, the skipped mont
     [["2025-03-01", "2025-03-03"]],
   );
   assert.deepEqual(report.summary.runs, {
-    user: { passed: 11, failed: 1, inconclusive: 0, unfinished: 0 },
-    sample: { passed: 4, failed: 0, inconclusive: 0, unfinished: 0 },
+    user: { passed: 11, failed: 1, inconclusive: 0, untested: 0, unfinished: 0 },
+    sample: { passed: 4, failed: 0, inconclusive: 0, untested: 0, unfinished: 0 },
   });
   const page = auditPage(report);
   assert.match(page, /1 test did not run: rehearsal of shop, due 2025-07-01/);
@@ -138,6 +138,22 @@ test("retests are counted, also after the period, and a change of settings is po
   assert.equal(report.summary.runs.user.passed, 0);
   assert.match(auditPage(report), /after the period.*With changed settings/);
   assert.match(auditText(report), /No test with your own data passed in this period for: shop/);
+});
+
+test("the summary counts untested runs apart, and names a test once for each day", () => {
+  const notStarted = exampleProof("2025-03-01T04:00:00Z", "not-started");
+  const reasons = [{ code: "HOST_CANNOT_TEST", message: "" }];
+  const text = auditText(
+    reportOf({
+      records: [
+        exampleProof("2025-03-01T01:00:00Z", "failed"),
+        exampleProof("2025-03-01T02:00:00Z", "failed"),
+        { ...notStarted, result: { ...notStarted.result, reasons } },
+      ],
+    }),
+  );
+  assert.match(text, /2 failed, 1 could not be tested\n/);
+  assert.match(text, /after the rehearsal of shop on 2025-03-01 \(\d times\)\./);
 });
 
 test("a failure and a due test that were outstanding when the period began are listed", () => {

@@ -15,6 +15,7 @@ import {
   type PostgresqlServer,
   startPostgresqlServer,
 } from "../../engines/targets/servers/postgresql-server.ts";
+import { reasonOfCode } from "../../../src/storage/proof/record.ts";
 import { NET } from "../../support/loopback.ts";
 import { createRehearsalRig, type RehearsalRig } from "./rig.ts";
 
@@ -114,16 +115,43 @@ test("without a file, a backup is compared with the last passing one of its seri
   const accepted = await expectExit(0, second, "--accept-inventory", "--exempt-table", queue);
   assert.match(accepted.status.limitations.join(), /Accepted with --accept-inventory.*notes has vanished/);
   const next = await expectExit(0, await dump("shop-2026-01-03.dump", "-T", "jobs", "-T", "notes"));
-  assert.deepEqual(next.status.limitations, [`Exempt from the comparison (backup): ${queue}.`]);
+  assert.deepEqual(next.status.limitations.slice(0, -1), [`Exempt from the comparison (backup): ${queue}.`]);
 });
 
 test("a single old dump passes when it is tried by hand, but not in a named series", async () => {
   await utimes(join(rig.root, await dump("latest.dump")), 1e9, 1e9);
-  await expectExit(0, "latest.dump");
+  assert.match((await expectExit(0, "latest.dump")).page, /No age limit \(backup\)/);
   const { status } = await expectExit(1, "latest.dump", "--name", "nightly");
   assert.deepEqual(
     status.problems.map(({ code }) => code),
     ["REHEARSAL_BACKUP_STALE"],
+  );
+});
+
+test("a directory with one dated run has the default age limit, and the record has the cause", async () => {
+  const path = join(rig.root, "one-run-records");
+  for (const directory of [path, join(rig.root, "one-run")]) await mkdir(directory);
+  await dump("one-run/shop-2026-01-06.dump");
+  const { status } = await expectExit(1, "one-run");
+  assert.equal(status.problems[0]?.code, "REHEARSAL_BACKUP_STALE");
+  assert.doesNotMatch(status.limitations.join(), /No age limit/);
+
+  const flags = ["--name", "shop", "--records", path];
+  await writeFile(join(rig.root, "empty.sql"), "");
+  await expectExit(1, "one-run/crm-*", ...flags);
+  await expectExit(1, "empty.sql", ...flags);
+  const check = ["--check", "select 1 / (id - id) from orders", "--max-age", "36500d"];
+  const checked = await expectExit(1, "one-run", ...flags, ...check);
+  assert.match(checked.page, /The backup was restored, but a check failed/);
+  assert.match(checked.stderr, /loading the backup, [1-9]\d* kB/);
+  const { records } = await readProofs({ kind: "folder", path }, AbortSignal.timeout(60_000));
+  assert.deepEqual(
+    records.flatMap(({ result }) => result.reasons.map(({ message }) => message)),
+    [
+      "no backup matches the pattern crm-*",
+      "empty.sql is empty",
+      reasonOfCode("REHEARSAL_CHECK_FAILED").message,
+    ],
   );
 });
 

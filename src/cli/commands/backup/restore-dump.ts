@@ -24,11 +24,11 @@ export async function restoreFromDump(
   process.exitCode = problemsExitCode(restored.problems);
   if (options.output === "json") return printJson(withJsonProblems(restored));
   printLine(`restored ${restored.backup} into ${restored.engine} ${restored.version}`);
-  for (const addition of restored.additions) printLine(`added, because the dump lacks it: ${addition}`);
+  for (const addition of restored.additions) printLine(`added, because the backup lacks it: ${addition}`);
   printProblems(restored.problems);
   const state =
     process.exitCode === 0
       ? "the restore is complete and the server is stopped; start it"
-      : "the dump is loaded; look into the problems above, and start the server";
+      : "the backup is loaded; look into the problems above, and start the server";
   printProgress(`next: ${state} with: ${restored.start}`);
 }

@@ -141,8 +141,11 @@ async function run(backup: string | undefined, options: Options, command: Comman
     // An RPO objective or a schedule sets its own limit on the age of the data.
     const schedules =
       spec.objectives.rpoMs === null ? await schedulesOf(subject, signal, pending?.schedules) : [];
-    const expectsRecentDumps = (subject !== null || options.name !== undefined) && schedules.length === 0;
-    return Object.assign(await rehearse({ ...spec, expectsRecentDumps }, baselines, context), { schedules });
+    const isScheduled = schedules.length > 0;
+    const expectsRecentDumps = (subject !== null || options.name !== undefined) && !isScheduled;
+    return Object.assign(await rehearse({ ...spec, expectsRecentDumps, isScheduled }, baselines, context), {
+      schedules,
+    });
   }
   await using rehearsal = await begin().catch(async (cause: unknown) => {
     if (subject === null) throw cause;

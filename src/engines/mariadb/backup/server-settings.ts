@@ -67,6 +67,14 @@ export const dataFormatSettings = (settings: MariadbServerSettings): MariadbServ
 export const restoredCopySettings = (settings: MariadbServerSettings): MariadbServerSettings =>
   pick(settings, [...DATA_SETTINGS, ...SESSION_SETTINGS]);
 
+/** With these, a copy can run beside production. */
+export const INERT_COPY_SETTINGS: MariadbServerSettings = {
+  bind_address: "127.0.0.1",
+  event_scheduler: "OFF",
+  skip_slave_start: "ON",
+  tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
+};
+
 export const settingsAsArguments = (settings: MariadbServerSettings): string[] =>
   Object.entries(settings).map(([name, value]) => `--${name}=${value}`);
 

@@ -264,3 +264,12 @@ test("a dated directory is as old as its dumps, if all of them have an older dat
   assert.equal(choose("", "2027-01-08/s-20261201.sql")?.latestMs, Date.parse("2026-12-02T12:00:00Z"));
   assert.equal(choose("", "2027-01-08/s.sql 2027-01-08/t_20240315.sql")?.latestMs, NOW_MS);
 });
+
+test("one dated run is a series if a directory or a pattern finds it, but not if it is named", () => {
+  const isSeries = (location: string, entries: string) => choose(location, entries)?.isOfDatedSeries;
+  assert.equal(isSeries("", "globals-2027-01-06.sql.gz.gpg s-2027-01-06.sql.gz.gpg"), true);
+  assert.equal(isSeries("d", "d/ d/s-2027-01-06.sql"), true);
+  assert.equal(isSeries("s-*.sql", "s-2027-01-06.sql"), true);
+  assert.equal(isSeries("s-2027-01-06.sql", "s-2027-01-06.sql"), false);
+  assert.equal(isSeries("d", "d/ d/s.sql"), false);
+});

@@ -150,6 +150,8 @@ export interface ChosenBackup extends Omit<NewestRun<unknown>, "members"> {
   readonly latestMs: number;
   /** The same by the names alone. Infinite if they have no date. */
   readonly namedLatestMs: number;
+  /** It was found by its date in a directory or by a pattern, rather than named. */
+  readonly isOfDatedSeries: boolean;
 }
 
 /** Returns null if nothing in the listing can be a backup. */
@@ -174,5 +176,10 @@ export function chooseNewestBackup(
     modifiedMs: Math.max(...times),
     latestMs: Math.min(namedLatestMs, ...times),
     namedLatestMs,
+    isOfDatedSeries: members.some(({ items }) =>
+      items.some(
+        ({ name }) => dateInName(pattern.hasWildcards ? name : name.slice(pattern.text.length)) !== null,
+      ),
+    ),
   };
 }

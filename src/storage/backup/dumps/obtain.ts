@@ -19,7 +19,7 @@ import type { SnapshotPlace } from "./restic-store.ts";
 import { ambiguousBackupError, newWorkDirectory, noSpaceError } from "./tools.ts";
 import { requireWholeItems, unfinishedBackupError, type UnpackedDump, unpackItems } from "./unpack.ts";
 
-export interface ObtainedBackup extends Pick<ChosenBackup, "intervalMs" | "omitted"> {
+export interface ObtainedBackup extends Pick<ChosenBackup, "intervalMs" | "isOfDatedSeries" | "omitted"> {
   /** The size and the checksum are those of the files as they are stored. Standard input and a fetch command have no time. */
   readonly identity: BackupIdentity;
   /** The data cannot be newer than this, but it can be any amount older. Null if even that is unknown. */
@@ -127,6 +127,7 @@ export async function obtainNewestBackup(
     intervalMs:
       [chosen, run, ...inArchives].find((each) => each !== null && each.intervalMs !== null)?.intervalMs ??
       null,
+    isOfDatedSeries: chosen.isOfDatedSeries,
     omitted: [...levels, run].flatMap((each) => each?.omitted ?? []),
     dumps,
   };

@@ -10,8 +10,10 @@ import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import type { BackupRecord } from "../../../core/backup.ts";
 import { groupByCluster } from "../../../engines/backup/coverage.ts";
 
-export const formatBackupSize = (bytes: number): string =>
-  bytes >= 1e9 ? `${(bytes / 1e9).toFixed(1)} GB` : `${(bytes / 1e6).toFixed(0)} MB`;
+export function formatBackupSize(bytes: number): string {
+  if (bytes >= 1e9) return `${(bytes / 1e9).toFixed(1)} GB`;
+  return bytes > 999_000 ? `${(bytes / 1e6).toFixed(0)} MB` : `${Math.ceil(bytes / 1e3)} kB`;
+}
 
 /** Describes an incremental backup; empty for a full one. */
 export const describeIncrement = ({ on = null, brought }: BackupRecord): string[] =>

@@ -54,7 +54,8 @@ const DOUBTS: Readonly<Record<string, string>> = {
   LIVE_DATA_EXPOSED: "it could read files that no backup provided",
 };
 
-export function headline({ status: { outcome, rtoMs, services, problems } }: RehearsalResult): string {
+export function headline({ status }: RehearsalResult): string {
+  const { outcome, rtoMs, sources, services, checks, problems } = status;
   const subject =
     services.length === 0
       ? "The backup was restored and passed its checks"
@@ -64,6 +65,13 @@ export function headline({ status: { outcome, rtoMs, services, problems } }: Reh
     return "The backup lacks data that an earlier one had.";
   if (problems.some(({ code, severity }) => code === "REHEARSAL_BACKUP_STALE" && severity === "failing"))
     return "The newest backup is too old.";
+  if (
+    outcome === "failed" &&
+    sources.every(({ isRestored }) => isRestored) &&
+    checks.every(({ kind, passed }) => kind !== "tables" || passed !== false) &&
+    problems.every(({ code, severity }) => code === "REHEARSAL_CHECK_FAILED" || severity !== "failing")
+  )
+    return "The backup was restored, but a check failed.";
   if (rtoMs === null)
     return outcome === "inconclusive"
       ? "It could not be shown that the recovery succeeded."

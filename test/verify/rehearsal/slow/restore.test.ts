@@ -58,12 +58,13 @@ for (const [title, location, login] of [
     assert.deepEqual(globSync("outlast-rehearsal-*", { cwd: target }), []);
     const { start } = JSON.parse(stdout) as { start: string };
     const asOwner = start.slice(0, start.search(/\S*pg_ctl/));
-    await shell(`${start} -w -o "-c listen_addresses= -p 5432 -k ${target}" >/dev/null`);
+    const port = /--port=(2\d{4})/.exec(start)?.[1];
+    await shell(`${start} >/dev/null`);
     try {
-      const query = `select count(*), current_setting('fsync'), current_setting('wal_level'), pg_get_userbyid(min(relowner)) from orders, pg_class where relname = 'orders'`;
+      const query = `select count(*), current_setting('fsync'), current_setting('wal_level'), current_setting('listen_addresses'), pg_get_userbyid(min(relowner)) from orders, pg_class where relname = 'orders'`;
       assert.equal(
-        await shell(`${asOwner} psql -XAt -h ${target} -U ${login} -c "${query}" shop`),
-        "3|on|replica|app",
+        await shell(`${asOwner} psql -XAt -h ${target} -p ${port} -U ${login} -c "${query}" shop`),
+        "3|on|replica|localhost|app",
       );
     } finally {
       await shell(`${start.replace(/ start$/, " stop")} -m immediate`);
@@ -74,20 +75,35 @@ test("a MariaDB dump from standard input becomes a server with ordinary settings
   const { programs } = await provisionTestMariadb();
   await using source = await startMysqlServer(`127.${NET}.0.2`);
   await source.sql("CREATE TABLE shop.items ENGINE=InnoDB AS SELECT seq AS id FROM shop.seq_1_to_100");
+  await source.sql("CREATE USER IF NOT EXISTS app@'%'");
+  await source.sql("GRANT ALL ON shop.* TO app@'%'");
+  await source.sql("CREATE DEFINER=app@'%' VIEW shop.listed AS SELECT * FROM shop.items");
   const dump = await shell(`${programs["mariadb-dump"]} --no-defaults -S ${source.socketFile} -u root shop`);
   const target = join(rig.root, "mariadb");
   const { code, stdout, stderr } = await restore(["-", "--to", target], `${dump}\n`);
   assert.equal(code, 0, stderr);
-  await using _server = await startProcess(
-    ["sh", "-c", `exec ${JSON.parse(stdout).start} --skip-networking`],
-    { stdio: "ignore" },
-  );
+  await using _server = await startProcess(["sh", "-c", `exec ${JSON.parse(stdout).start}`], {
+    stdio: "ignore",
+  });
   await until("the server listens", 60_000, () => existsSync(join(target, "mariadbd.sock")));
   const query = "select count(*), @@innodb_flush_log_at_trx_commit, @@innodb_doublewrite + 0 from shop.items";
   assert.equal(
     await shell(`${programs["mariadb"]} --no-defaults -S ${target}/mariadbd.sock -Ne '${query}'`),
     "100\t1\t1",
   );
+  const client = `${programs["mariadb"]} --no-defaults`;
+  const sql = (text: string) => shell(`${client} -S ${target}/mariadbd.sock -Ne "${text}"`);
+  const [address, port] = (await sql("select @@bind_address, @@port")).split("\t");
+  assert.equal(address, "127.0.0.1");
+  assert.notEqual(port, "3306");
+  const users = (await sql("select User from mysql.global_priv")).split("\n");
+  assert.ok(users.includes("app") && users.includes("root"), users.join());
+  assert.doesNotMatch(users.join(), /outlast/);
+  for (const user of [...users, "stranger"])
+    await assert.rejects(
+      shell(`${client} -h 127.0.0.1 -P ${port} -u ${user} -e 'select 1'`),
+      /Access denied/,
+    );
 });
 
 test("a dump that does not load leaves the target empty, and a target with files is refused", async () => {

@@ -14,7 +14,7 @@ import { pipedInto, unreadableDumpError } from "../../../backup/dump-file.ts";
 import type { DumpLoadTask, DumpPart, LoadedDump } from "../../../backup/rehearsal-contract.ts";
 import { type IsolatedMariadb, startIsolatedServer } from "../isolated-server.ts";
 import { dumpClientCommand } from "../restore/load.ts";
-import { formatOptionFile, RESTORED_OPTION_FILE } from "../server-settings.ts";
+import { formatOptionFile, INERT_COPY_SETTINGS, RESTORED_OPTION_FILE } from "../server-settings.ts";
 import { addApplicationLogin, addDefiners, addLoadAccount } from "./add-accounts.ts";
 import { judgeCompleteness } from "./completeness.ts";
 import { emptyTablesAmong } from "./inventory.ts";
@@ -160,7 +160,10 @@ async function loadServer(
   ];
   await server.stop();
   if (isDurable)
-    await writeFileAtomic(join(directory, RESTORED_OPTION_FILE), formatOptionFile(product.dumpSettings));
+    await writeFileAtomic(
+      join(directory, RESTORED_OPTION_FILE),
+      formatOptionFile({ ...product.dumpSettings, ...INERT_COPY_SETTINGS }),
+    );
   return {
     additions,
     omittedTables,

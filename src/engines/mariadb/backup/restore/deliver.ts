@@ -17,6 +17,7 @@ import {
 } from "../isolated-server.ts";
 import { currentPreparedXa } from "../base/prepared-xa.ts";
 import {
+  INERT_COPY_SETTINGS,
   restoredCopySettings,
   RESTORED_OPTION_FILE,
   formatOptionFile,
@@ -98,11 +99,12 @@ export async function deliverMariadbRestore(
   };
 }
 
-/** A copy gets a port of its own. */
+/** A copy gets a port of its own. Under root, the server runs as `user`, or else as the owner of the directory. */
 export async function mariadbStartCommand(
   programs: IsolatedMariadbSpec["programs"],
   dataDirectory: string,
   isCopy: boolean,
+  user?: string,
 ): Promise<string> {
   const socket = join(dataDirectory, SOCKET_FILE);
   const argv = [
@@ -112,7 +114,9 @@ export async function mariadbStartCommand(
     // The server resolves a relative path in its data directory.
     `--socket=${Buffer.byteLength(socket) > SOCKET_MAX_BYTES ? SOCKET_FILE : shellQuote(socket)}`,
     ...(isCopy ? [await freePortOption()] : []),
-    ...(process.getuid?.() === 0 ? [`--user=${(await foreignOwner(dataDirectory))?.uid ?? "root"}`] : []),
+    ...(process.getuid?.() === 0
+      ? [`--user=${user ?? (await foreignOwner(dataDirectory))?.uid ?? "root"}`]
+      : []),
   ];
   return argv.join(" ");
 }
@@ -125,13 +129,7 @@ async function disableSideEffects(
   const names = async (text: string) => (await server.query(text)).map(({ name }) => String(name));
   const events = await names(EVENTS);
   const plugins = (await names(PLUGINS)).filter((name) => OUTBOUND_PLUGINS.includes(name));
-  const overrides: MariadbServerSettings = {
-    bind_address: "127.0.0.1",
-    event_scheduler: "OFF",
-    skip_slave_start: "ON",
-    tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
-    ...withoutPlugins(plugins),
-  };
+  const overrides: MariadbServerSettings = { ...INERT_COPY_SETTINGS, ...withoutPlugins(plugins) };
   const disabled: DisabledFeature[] = plugins.map((name) => ({
     what: `plugin ${name}`,
     enable: `remove loose_plugin_${name} from ${optionFile} and restart the server`,

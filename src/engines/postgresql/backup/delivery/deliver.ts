@@ -3,7 +3,6 @@
 //   postgresql.auto.conf = the original ─► corrections ─► overrides that keep a copy inert ─► the user's settings     (the last line wins)
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { createHash } from "node:crypto";
 import { totalmem } from "node:os";
 import {
   AUTO_CONF,
@@ -42,7 +41,8 @@ import { validateRecoveryOptions, invalidRecoveryOption } from "./recovery-optio
 import { RESTORED_CONFIG_FILES, buildRestoredConfig } from "./restored-config.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { readEnabledSubscriptionNames, readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
-import { chownToAccount } from "./server-account.ts";
+import { chownToAccount } from "../../../backup/server-account.ts";
+import { spareAddress } from "./spare-address.ts";
 import { startObstacles } from "./start-check.ts";
 
 type Programs = Readonly<Record<string, string>>;
@@ -306,12 +306,6 @@ function correctionsFor(
   };
 }
 
-// Finds out what this host offers a restored copy, and chooses another address for it if its own is taken.
-
-/** Above the ports that clusters usually get, below the kernel's ephemeral ports. */
-const PORTS = { first: 20_000, count: 10_000, tries: 100 };
-const SOCKET_DIRECTORY_BYTES_MAX = 107 - "/.s.PGSQL.20000".length;
-
 const inspectRestoreHost = async (dataDirectory: string, hasTlsFiles: boolean): Promise<RestoreHost> => ({
   memoryBytes: totalmem(),
   hasTlsFiles,
@@ -333,24 +327,6 @@ async function spareAddressOptions(
   for (const directory of settingList(settings["unix_socket_directories"] ?? "/var/run/postgresql, /tmp"))
     taken.push((await fileSize(join(directory, `.s.PGSQL.${port}.lock`))) !== null);
   if (!taken.includes(true)) return {};
-  const spare = {
-    port: String(await freePort(dataDirectory, port)),
-    listen_addresses: addresses === "" ? "" : "localhost",
-    unix_socket_directories: socketDirectoryFor(dataDirectory),
-  };
+  const spare = await spareAddress(dataDirectory, settings);
   return Object.fromEntries(Object.entries(spare).filter(([name]) => !(name in userSettings)));
 }
-
-/** Derived from the path, so that copies that are not running yet get different ports. */
-async function freePort(dataDirectory: string, productionPort: string): Promise<number> {
-  const offset = createHash("sha256").update(dataDirectory).digest().readUInt32BE(0);
-  const ports = Array.from({ length: PORTS.tries }, (_, at) => PORTS.first + ((offset + at) % PORTS.count));
-  for (const port of ports) if (String(port) !== productionPort && (await canListen(port))) return port;
-  return PORTS.first + (offset % PORTS.count); // no loopback here, so none could be checked
-}
-
-/** The data directory admits only the server's user. The setting is a list, and a socket's path is limited. */
-const socketDirectoryFor = (dataDirectory: string): string =>
-  Buffer.byteLength(dataDirectory) <= SOCKET_DIRECTORY_BYTES_MAX && !/[,"]/.test(dataDirectory)
-    ? dataDirectory
-    : "/tmp";

@@ -9,7 +9,7 @@ import { findExecutable, runCommand } from "../../../../platform/runtime/process
 import type { RestoreDelivery, RestoreTask } from "../../../backup/contract.ts";
 import { replacedDirectory } from "../../../backup/restore-directory.ts";
 import { withLocales } from "../isolated/locales.ts";
-import { type ServerAccount, chooseAccount } from "./server-account.ts";
+import { type ServerAccount, chooseAccount } from "../../../backup/server-account.ts";
 
 export interface DeliveryTarget {
   readonly postgres: string;
@@ -30,7 +30,13 @@ export async function resolveDeliveryTarget(
   const mayBeDebian = role !== "copy" && (await findExecutable("pg_ctlcluster")) !== null;
   const debian = mayBeDebian ? await findDebianCluster(replaced ?? (await realpath(directory))) : null;
   const replaces = replaced ?? (debian === null ? null : directory);
-  return { postgres, account: await chooseAccount(directory, replaces, postgres, signal), replaces, debian };
+  const account = await chooseAccount(
+    directory,
+    replaces,
+    { program: postgres, usualUser: "postgres" },
+    signal,
+  );
+  return { postgres, account, replaces, debian };
 }
 
 /** The key's owner and mode are checked as in PostgreSQL's check_ssl_key_file_permissions. */

@@ -1,9 +1,9 @@
-// Chooses the operating system user that a restored PostgreSQL runs as, because it refuses to run as root.
+// Chooses the operating system user that a restored server runs as, so that it does not run as root.
 import { stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { isRealRoot } from "../../../../platform/linux/real-root.ts";
-import type { FileOwner } from "../../../../platform/runtime/files/file-owner.ts";
-import { findExecutable, runCommand, runCommandOk } from "../../../../platform/runtime/process.ts";
+import { isRealRoot } from "../../platform/linux/real-root.ts";
+import type { FileOwner } from "../../platform/runtime/files/file-owner.ts";
+import { findExecutable, runCommand, runCommandOk } from "../../platform/runtime/process.ts";
 
 export interface ServerAccount {
   /** The user name that the server sees in peer authentication. */
@@ -24,17 +24,17 @@ async function accountOf(user: string | number, signal: AbortSignal) {
   return code === 0 ? { name, uid: Number(uid), gid: Number(gid) } : null;
 }
 
-/** Under root: the directory's owner, else the owner of the directory that it replaces, else `postgres` if that user can reach it. */
+/** Under root: the directory's owner, else the owner of the directory that it replaces, else `usualUser` if that user can reach it. */
 export async function chooseAccount(
   directory: string,
   replacedDirectory: string | null,
-  program: string,
+  { program, usualUser }: { readonly program: string; readonly usualUser: string },
   signal: AbortSignal,
 ): Promise<ServerAccount> {
   if (isRealRoot()) {
     const owner = (await stat(directory)).uid;
     const previousOwner = replacedDirectory === null ? 0 : (await stat(replacedDirectory)).uid;
-    const account = await accountOf(owner || previousOwner || "postgres", signal);
+    const account = await accountOf(owner || previousOwner || usualUser, signal);
     if (account !== null) {
       const { name, uid, gid } = account;
       const runuser = await findExecutable("runuser");
