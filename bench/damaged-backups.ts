@@ -41,7 +41,8 @@ const results: CaseResult[] = [];
 }
 
 const intact = results.filter(({ damage }) => damage.kind === "none");
-const damaged = results.filter(({ damage }) => damage.kind !== "none");
+const concealed = results.filter(({ isConcealed }) => isConcealed);
+const damaged = results.filter(({ damage, isConcealed }) => damage.kind !== "none" && !isConcealed);
 const exitedWith = (code: number) => damaged.filter(({ exitCode }) => exitCode === code).length;
 const violationsBar = (name: string, cases: readonly CaseResult[]) => {
   const violations = cases.filter(({ violation }) => violation !== null).map(describeCase);
@@ -52,6 +53,12 @@ await report(
   [
     reported("intact backups", intact.length, ""),
     violationsBar("intact backups that did not pass", intact),
+    reported(
+      "interrupted dumps that are valid dumps of less data",
+      concealed.length,
+      "",
+      concealed.map(describeCase),
+    ),
     reported("damaged backups", damaged.length, ""),
     reported("damaged backups that failed", exitedWith(1), ""),
     reported("damaged backups with an unknown result", exitedWith(5), ""),

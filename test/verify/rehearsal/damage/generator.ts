@@ -27,6 +27,7 @@ const SOURCES = Object.entries<(host: string, directory: string) => Promise<Sour
 const KINDS = ["none", "kill", "kill", "cut", "cut", "cut", "change", "change", "empty", "remove"] as const;
 const DRAWS_MAX = 1_000;
 const ORACLE = "digest";
+const PASSED_WITH_OTHER_DATA = "a copy passed with data that differs from the source's";
 
 type Damage = FileDamage | { readonly kind: "none" } | { readonly kind: "kill"; readonly at: number };
 
@@ -44,6 +45,8 @@ export interface CaseResult {
   readonly damage: Damage;
   readonly exitCode: number | null;
   readonly violation: string | null;
+  /** The copy passed with other data, but the backup is a valid one of that data. */
+  readonly isConcealed: boolean;
 }
 
 export interface DamageGenerator extends AsyncDisposable {
@@ -123,7 +126,7 @@ function findViolation({ code, status }: Rehearsed, { kind }: Damage, digest: st
   // The oracle's own failure must not count as a detection: a user would not have that check.
   const objections = status.problems.filter(({ severity }) => severity !== "warning").length;
   if (objections === (oracle?.passed === false ? 1 : 0))
-    return oracle?.output === digest ? null : "a copy passed with data that differs from the source's";
+    return oracle?.output === digest ? null : PASSED_WITH_OTHER_DATA;
   if (kind === "none") return "an intact backup did not pass";
   return code === 1 || code === 5 ? null : `a damaged backup gave the exit code ${code}`;
 }
@@ -173,15 +176,20 @@ export async function createDamageGenerator(): Promise<DamageGenerator> {
       },
       { OUTLAST_STATE: join(rig.root, "state") },
     );
-    idleRigs.push(rig);
     const violation = findViolation(rehearsed, damage, source.digest);
+    const isConcealed =
+      violation === PASSED_WITH_OTHER_DATA &&
+      damage.kind === "kill" &&
+      format.concealsKill?.(await readFile(join(directory, "backup"))) === true;
+    idleRigs.push(rig);
     return {
       seed,
       engine,
       format: format.name,
       damage,
       exitCode: rehearsed.code,
-      violation,
+      violation: isConcealed ? null : violation,
+      isConcealed,
       output: rehearsed.all,
     };
   }

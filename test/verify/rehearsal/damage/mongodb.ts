@@ -1,10 +1,12 @@
 // The MongoDB source of the generator of damaged backups.
 import { createHash } from "node:crypto";
+import { gunzipSync } from "node:zlib";
 import { type MongodbServer, startMongodb } from "../../../engines/mongodb/server.ts";
 import { until } from "../../../support/until.ts";
 import { type BackupFormat, provisionEngine, type SourceDatabase, TABLES } from "./source.ts";
 
 const DUMP = 'mongodump --uri="mongodb://$HOST:$PORT/?directConnection=true"';
+const END_OF_COLLECTION = "\u0008EOF\u0000\u0001";
 
 function isBetweenDocuments(bytes: Buffer, at: number): boolean {
   let offset = 0;
@@ -20,7 +22,13 @@ const FORMATS: readonly BackupFormat[] = [
     isChecksummed: (_file, at, bytes) => at > bytes.indexOf("ffffffff", 0, "hex"),
   },
   { name: "directory with oplog, gzip", script: `${DUMP} --oplog --gzip --out=backup` },
-  { name: "archive, gzip", script: `${DUMP} --db=shop --gzip --archive=backup` },
+  {
+    name: "archive, gzip",
+    script: `${DUMP} --db=shop --gzip --archive=backup`,
+    // mongodump closes a collection that broke off like any other, with the checksum of the documents that it has read.
+    concealsKill: (backup) =>
+      gunzipSync(backup).toString("latin1").split(END_OF_COLLECTION).length > Object.keys(TABLES).length,
+  },
   {
     name: "directory",
     script: `${DUMP} --db=shop --out=backup`,

@@ -8,6 +8,10 @@ import {
 import { startSourceMysql } from "../source-mysql.ts";
 import { type SourceDatabase, TABLES } from "./source.ts";
 
+/** Nothing but settings stands between the end of the last table and the closing comment. */
+const endsAfterWholeTable = (script: Buffer): boolean =>
+  /\nUNLOCK TABLES;\n(?:(?:\/\*M?!\d+ )?SET .*\n|\n)+-- Dump completed .*\n$/.test(script.toString());
+
 async function fill(
   server: AsyncDisposable & { readonly socketFile: string },
   program: string,
@@ -31,7 +35,11 @@ async function fill(
     address: { path: server.socketFile },
     env: { DUMP: program },
     formats: [
-      { name: "script with --force", script: `${dump} --force shop >backup` },
+      {
+        name: "script with --force",
+        script: `${dump} --force shop >backup`,
+        concealsKill: endsAfterWholeTable,
+      },
       { name: "script, gzip", script: `${dump} shop | gzip >backup` },
       { name: "script without comments", script: `${dump} --skip-comments --databases shop >backup` },
     ],

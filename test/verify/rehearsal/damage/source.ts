@@ -20,6 +20,8 @@ export interface BackupFormat {
   readonly isChecksummed?: (file: string, at: number, bytes: Buffer) => boolean;
   /** Whether the damage leaves a valid backup of other data, so that no program could notice it. */
   readonly conceals?: (damage: FileDamage, bytes: Buffer) => boolean;
+  /** Whether the program lost its connection, and still wrote what it would have written for a smaller database. */
+  readonly concealsKill?: (backup: Buffer) => boolean;
 }
 
 /** A database that nothing writes to. */
