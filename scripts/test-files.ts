@@ -21,8 +21,8 @@ export interface TestFiles {
 }
 
 export interface TestFilesOptions {
-  /** For one test. */
-  readonly timeoutMs: number;
+  /** Returns the time limit for one test of the file. */
+  readonly timeoutMsOf: (file: string) => number;
   /** A skipped test is a failure. */
   readonly isStrict: boolean;
   readonly progress: TestProgress;
@@ -30,7 +30,7 @@ export interface TestFilesOptions {
 
 const print = (text: string): void => void process.stdout.write(text);
 
-export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): TestFiles {
+export function testFiles({ timeoutMsOf, isStrict, progress }: TestFilesOptions): TestFiles {
   const report = new PassThrough({ objectMode: true });
   const printed = (async () => {
     for await (const chunk of report.compose(new spec())) print(chunk as string);
@@ -47,6 +47,7 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
 
   async function runOnce(files: readonly string[], isolation: "none" | "process"): Promise<void> {
     const name = files.length === 1 ? (files[0] ?? "") : `${files.length} files together`;
+    const timeoutMs = Math.max(...files.map(timeoutMsOf));
     const fromMs = performance.now();
     const passedIn = new Map<string, number>();
     const skippedIn = new Map<string, number>();

@@ -3,18 +3,28 @@ import { globSync } from "node:fs";
 
 /**
  * - pure: unit tests that touch no process, file or network (`npm run check`)
- * - quick: everything outside the directories named slow (`npm test`)
- * - gate: the end-to-end tests that CI runs after the quick tier (`npm run test:gate`)
+ * - quick: the unit tests, the simulation and MAIN_JOBS; five minutes at most, without root (`npm test`)
+ * - gate: every other file outside the directories named slow, and GATE; CI runs it after the quick tier (`npm run test:gate`)
+ * - integration: the files of the gate outside the directories named slow, which need no root
  * - all: every test (`npm run test:all`)
  */
-export const TIERS = ["pure", "quick", "gate", "all"] as const;
+export const TIERS = ["pure", "quick", "gate", "integration", "all"] as const;
 export type Tier = (typeof TIERS)[number];
 export const isTier = (name: string): name is Tier => TIERS.some((tier) => tier === name);
 
 const within = (directory: string, ...names: readonly string[]): string[] =>
   names.map((name) => directory + name);
 
-/** One real test for each strategy, each kind of site and each part of the network. CI's time allows few more. */
+/** One test with real servers for each main job. */
+const MAIN_JOBS = {
+  drill: "verify/drills/slow/demo",
+  failover: "strategies/transaction-replication/slow/postgresql-failover",
+  "backup and restore": "engines/postgresql/backup/backup",
+  rehearsal: "verify/rehearsal/mariadb",
+  measurement: "verify/measure/two-locations",
+};
+
+/** The slow tests of the gate: one for each strategy, each kind of site and each part of the network. CI's time allows few more. */
 const GATE = {
   "backup and restore": ["strategies/backup-restore/slow/cold-site"],
   "volume replication": ["strategies/volume-replication/slow/drill"],
@@ -23,7 +33,6 @@ const GATE = {
     "postgresql-drill",
     "asynchronous",
   ),
-  "distributed workloads": ["verify/drills/slow/demo"],
   "two sites and a witness": within("failover/slow/", "two-sites", "witness"),
   "balancer and tunnel": within("network/", "slow/routing-policies", "east-west/slow/tunnel"),
   servers: within("deploy/systemd/slow/", "production-defaults", "adopt-and-recover"),
@@ -52,18 +61,32 @@ const PURE_DIRECTORIES = within(
   "storage/backup/",
 );
 const ARCHITECTURE = "test/architecture.test.ts";
-const isSlow = (file: string): boolean => file.includes("/slow/");
+const SIMULATION = "test/failover/simulation/";
+export const isSlow = (file: string): boolean => file.includes("/slow/");
 
 const isIn = (prefixes: readonly string[], file: string): boolean =>
   prefixes.some((prefix) => file.startsWith(prefix));
 
-export function filesOf(tier: Tier): readonly string[] {
-  if (tier === "gate")
-    return Object.values(GATE).flatMap((names) => names.map((name) => `test/${name}.test.ts`));
-  const all = globSync(["src/**/*.test.ts", "test/**/*.test.ts"]).sort();
-  if (tier === "pure") return all.filter((file) => isIn([...PURE_DIRECTORIES, ARCHITECTURE], file));
-  return tier === "quick" ? all.filter((file) => !isSlow(file)) : all;
-}
+const testFile = (name: string): string => `test/${name}.test.ts`;
+const MAIN_JOB_FILES = Object.values(MAIN_JOBS).map(testFile);
+const GATE_FILES = Object.values(GATE).flat().map(testFile);
+/** A test of the runner checks that these exist. Otherwise a renamed file would leave its tier unnoticed. */
+export const LISTED_FILES: readonly string[] = [...MAIN_JOB_FILES, ...GATE_FILES];
+
+const isQuick = (file: string): boolean =>
+  MAIN_JOB_FILES.includes(file) || (!isSlow(file) && isIn(["src/", ARCHITECTURE, SIMULATION], file));
+const isIntegration = (file: string): boolean => !isSlow(file) && !isQuick(file);
+
+const BELONGS_TO: Readonly<Record<Tier, (file: string) => boolean>> = {
+  pure: (file) => isIn([...PURE_DIRECTORIES, ARCHITECTURE], file),
+  quick: isQuick,
+  gate: (file) => isIntegration(file) || GATE_FILES.includes(file),
+  integration: isIntegration,
+  all: () => true,
+};
+
+export const filesOf = (tier: Tier): readonly string[] =>
+  globSync(["src/**/*.test.ts", "test/**/*.test.ts"]).filter(BELONGS_TO[tier]).sort();
 
 /** Unit tests that need a process of their own. The other unit tests share one, because starting one takes longer than they do. */
 const OWN_PROCESS = within("src/", "platform/runtime/", "platform/linux/", "failover/fence/");

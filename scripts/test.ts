@@ -1,5 +1,5 @@
 // Runs the tests of this clone and ends with "N passed, N failed" alone on the last line, followed by ", N skipped" if any were.
-//   --tier TIER      pure, quick (the default), gate or all; see test-tiers.ts
+//   --tier TIER      pure, quick (the default), gate, integration or all; see test-tiers.ts
 //   --only PATTERNS  only files whose path contains one of these comma-separated patterns
 //   --strict         a skipped test is a failure
 //   --resume         leave out the files that passed when they last ran, in any tier, and count their results
@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { userNamespaceProblem } from "../src/platform/linux/user-namespaces.ts";
 import { testFiles } from "./test-files.ts";
 import { testProgress } from "./test-progress.ts";
-import { filesOf, grouped, isTier, TIERS } from "./test-tiers.ts";
+import { filesOf, grouped, isSlow, isTier, TIERS } from "./test-tiers.ts";
 
 const { values } = parseArgs({
   options: {
@@ -33,7 +33,10 @@ if (/--test-/.test(process.env["NODE_OPTIONS"] ?? ""))
 const patterns = values.only.split(",");
 const files = filesOf(tier);
 const unmatched = patterns.filter((pattern) => !files.some((file) => file.includes(pattern)));
-if (unmatched.length > 0) refuse(`no test file of the tier "${tier}" matches --only ${unmatched.join(",")}`);
+if (unmatched.length > 0)
+  refuse(
+    `no test file of the tier "${tier}" matches --only ${unmatched.join(",")}; --tier all has every file`,
+  );
 const wanted = files.filter((file) => patterns.some((pattern) => file.includes(pattern)));
 
 // Without user namespaces, hundreds of tests would fail with messages that do not name the cause.
@@ -62,7 +65,7 @@ process.env["NODE_COMPILE_CACHE"] ??= resolve("node_modules/.cache/compiled");
 
 const progress = testProgress(wanted, values.resume);
 const { each, end, together } = testFiles({
-  timeoutMs: tier === "gate" || tier === "all" ? 1_200_000 : 300_000,
+  timeoutMsOf: (file) => (isSlow(file) ? 1_200_000 : 300_000),
   isStrict: values.strict,
   progress,
 });

@@ -1,10 +1,10 @@
 // The test runner, on small projects: it must not report success for a test that failed or did not run.
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type TestContext, test } from "node:test";
-import { filesOf, grouped } from "../../scripts/test-tiers.ts";
+import { filesOf, grouped, isSlow, LISTED_FILES } from "../../scripts/test-tiers.ts";
 import { runCommand } from "../../src/platform/runtime/process.ts";
 
 const HEAD = 'import { before, describe, test } from "node:test"; import fs from "node:fs";\n';
@@ -23,8 +23,9 @@ function project(context: TestContext, files: Readonly<Record<string, string>>) 
   return {
     write,
     runs: () => readFileSync(join(root, "runs"), "utf8").length,
+    /** Runs every file, unless the options name another tier. */
     runTests: async (...options: string[]) => {
-      const { code, stdout, stderr } = await runCommand([...runner, ...options], {
+      const { code, stdout, stderr } = await runCommand([...runner, "--tier", "all", ...options], {
         cwd: root,
         timeoutMs: 120_000,
       });
@@ -97,12 +98,12 @@ test("--resume runs only the files that have not passed, and counts all of them"
     "test/a.test.ts": PASSES,
     "test/slow/b.test.ts": 'test("fails", () => { throw new Error("no"); });',
   });
-  assert.equal((await runTests("--tier", "all")).last, "1 passed, 1 failed");
+  assert.equal((await runTests()).last, "1 passed, 1 failed");
   write("test/slow/b.test.ts", 'test("repaired", () => {});');
-  const resumed = await runTests("--tier", "all", "--resume");
+  const resumed = await runTests("--resume");
   assert.deepEqual([resumed.code, resumed.last, runs()], [0, "2 passed, 0 failed", 1]);
   assert.match(resumed.stdout, /resumed: 1 files ran earlier/);
-  await runTests("--tier", "all", "--only", "test/a");
+  await runTests("--only", "test/a");
   assert.equal(runs(), 2);
 });
 
@@ -115,11 +116,30 @@ test("a pattern that matches no file is refused", async (context) => {
   assert.match(stderr, /matches --only bakup/);
 });
 
-test("every file of the gate exists, and every file is scheduled exactly once", () => {
+test("a new file runs in the quick tier or in the gate without being listed, unless it is slow", async (context) => {
+  const { runTests } = project(context, {
+    "src/new/unit.test.ts": 'test("new unit test", () => {});',
+    "test/new/server.test.ts": 'test("new integration test", () => {});',
+    "test/new/slow/sites.test.ts": 'test("new slow test", () => {});',
+  });
+  const testsOf = async (tier: string) => (await runTests("--tier", tier)).stdout.match(/new \w+ test/g);
+  assert.deepEqual(await testsOf("quick"), ["new unit test"]);
+  assert.deepEqual(await testsOf("gate"), ["new integration test"]);
+});
+
+test("CI runs every listed file and every file that is not slow, each once", () => {
   assert.deepEqual(
-    filesOf("gate").filter((file) => !existsSync(file)),
+    [...filesOf("quick"), ...filesOf("gate")].sort(),
+    [...new Set([...LISTED_FILES, ...filesOf("all").filter((file) => !isSlow(file))])].sort(),
+  );
+  const quick = new Set(filesOf("quick"));
+  assert.deepEqual(
+    filesOf("pure").filter((file) => !quick.has(file)),
     [],
   );
+});
+
+test("every file is scheduled exactly once", () => {
   assert.deepEqual(
     Object.values(grouped(filesOf("all")))
       .flat()

@@ -1,4 +1,4 @@
-// Operator scenarios that run against a fake API server in `npm test` and a real one in slow/. Agent
+// Operator scenarios that run against a fake API server in this directory and a real one in slow/. Agent
 // responses are stubbed, and nodes and pods have no machines behind them.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

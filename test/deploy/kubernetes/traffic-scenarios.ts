@@ -1,5 +1,5 @@
 // Checks that DNS answers follow the objects in two clusters, using a real DNS server and simulated gateway health
-// reports. The scenarios run against fake API servers in `npm test` and real ones in slow/.
+// reports. The scenarios run against fake API servers in this directory and real ones in slow/.
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
