@@ -9,27 +9,22 @@ import { rigAddressOf, CLIENT_ADDRESS, RIG_ADDRESS } from "../support/rig/sites.
 import { until } from "../support/until.ts";
 import { HEALTHY_CASES, OPERATION_CASES } from "./cases.ts";
 import type { Observation } from "./compare.ts";
-import { FIRST_RELEASE, type Release } from "./earlier-release.ts";
 import { observeUrl, REQUESTS, type RouteRequest } from "./requests.ts";
-import { casesOf, runCases } from "./run-cases.ts";
+import { runCases } from "./run-cases.ts";
 
 export type RigResult = { readonly observations: readonly Observation[] } | { readonly failure: string };
 
-const [, directory = "", name = "", ...program] = process.argv.slice(2);
-const release = name as Release | "current";
+const [, directory = "", release = "", ...program] = process.argv.slice(2);
 const SERVER_PORTS = { agent: PORTS.agent, ledger: PORTS.frontend, balancer: PORTS.balancer };
 
 const agents = await startRigAgents(directory, {
   frontend: true,
   listRole: [],
-  readHostname: false,
   isEarlierRelease: release !== "current",
   change: (plan) => ({
     ...plan,
-    // Agents serve /v1/drill only if the plan allows drills, and the first release does not know that key.
-    ...(release === FIRST_RELEASE
-      ? {}
-      : { drills: { allowed: ["isolate-site"], failedClientTimeMs: 30_000 } }),
+    // Agents serve /v1/drill only if the plan allows drills.
+    drills: { allowed: ["isolate-site"], failedClientTimeMs: 30_000 },
     regions: [{ name: "eu-west", gateway: RIG_ADDRESS, prefixes: [`${CLIENT_ADDRESS}/32`] }],
   }),
   agentCommand: (...args) => [...program, "agent", ...args],
@@ -61,9 +56,9 @@ async function send({ server, gateway, route, path, body, status }: RouteRequest
 async function sendAll(): Promise<Observation[]> {
   const observations = [await observeUrl("status --listen", "http://127.0.0.1:9400/metrics")];
   const failures: string[] = [];
-  for (const request of casesOf(release, REQUESTS)) {
+  for (const request of REQUESTS) {
     const observation = await send(request);
-    // The responses of this release are checked by comparing them with those of the earlier ones.
+    // The responses of this release are checked by comparing them with those of the last one.
     if (release !== "current" && observation.status !== request.status)
       failures.push(`${observation.name} returned ${observation.status}: ${observation.output}`);
     observations.push(observation);
@@ -80,8 +75,8 @@ async function observeAll(): Promise<Observation[]> {
     ?.runInBackground(`${balancer.map((word) => `'${word}'`).join(" ")} >/dev/null`);
   const session = { program, directory };
   return [
-    ...(await runCases(casesOf(release, HEALTHY_CASES), session, sendAll)),
-    ...(await runCases(casesOf(release, OPERATION_CASES), session)),
+    ...(await runCases(HEALTHY_CASES, session, sendAll)),
+    ...(await runCases(OPERATION_CASES, session)),
   ];
 }
 

@@ -11,13 +11,11 @@ import { outlastCommand, runCommand, runCommandOk } from "../../src/platform/run
 export const FIRST_RELEASE = "5e3f597";
 export const SECOND_RELEASE = "d88d707";
 export const THIRD_RELEASE = "fd6f9ec4";
-/** 0.1.0, whose workloads run in clear text by default. */
-export const LAST_CLEAR_TEXT_RELEASE = "14cf1dd3";
-/** The releases whose commands and routes are run beside the current ones. */
-export const RELEASES = [FIRST_RELEASE, SECOND_RELEASE] as const;
-export type Release = (typeof RELEASES)[number];
-export const RECORDED_RELEASES = [...RELEASES, THIRD_RELEASE] as const;
-type RecordedRelease = (typeof RECORDED_RELEASES)[number];
+/** Version 0.1.0: the only release whose programs run beside the current ones, or are compared with them. */
+export const LAST_RELEASE = "14cf1dd3";
+/** The versions whose stored data is recorded in this directory, and must still open. */
+export const RECORDED_RELEASES = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE] as const;
+type RecordedRelease = (typeof RECORDED_RELEASES)[number] | typeof LAST_RELEASE;
 /** npm fetches a hundred packages. */
 const SETUP_MAX_MS = 590_000;
 
@@ -38,9 +36,9 @@ export function commandOfBuild(build: string | null, ...args: readonly string[])
   return build === null ? own : own.with(-args.length - 1, programIn(build).at(-1) ?? "");
 }
 
-/** Imports a module from the release's own sources. */
-export async function importFrom<Module>(release: Release, path: string): Promise<Module> {
-  return (await import(pathToFileURL(join(await earlierRelease(release), path)).href)) as Module;
+/** Imports a module from the last release's own sources. */
+export async function importFrom<Module>(path: string): Promise<Module> {
+  return (await import(pathToFileURL(join(await earlierRelease(LAST_RELEASE), path)).href)) as Module;
 }
 
 /** Returns the release's directory in the cache, and builds it on first use. Throws in a shallow clone. */

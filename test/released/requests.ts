@@ -1,4 +1,4 @@
-// HTTP requests for every route that earlier releases served.
+// HTTP requests for every route that the last release serves.
 import assert from "node:assert/strict";
 import type { Observation } from "./compare.ts";
 
@@ -13,29 +13,37 @@ export interface RouteRequest {
   readonly body?: object;
   /** The status that every release must return. */
   readonly status: number;
-  /** The first release has this route, too. */
-  readonly first?: true;
 }
 
-const first = true;
 /** A DNS server accepts a row only from the sender that started last. */
 const SENDER = { sequence: 1, startedAt: "2999-01-01T00:00:00.000Z" };
 
 /** In order: reads come before the workflow that would change their answers. `$WORKFLOW` is the id of that workflow. */
 export const REQUESTS: readonly RouteRequest[] = [
-  { first, server: "agent", route: "GET /v1/status", status: 200 },
-  { first, server: "agent", route: "GET /health/ready", status: 200 },
-  { first, server: "agent", route: "GET /readyz", status: 200 },
-  { first, server: "agent", route: "GET /livez", status: 200 },
-  { first, server: "agent", route: "GET /metrics", status: 200 },
-  { first, server: "agent", route: "GET /v1/history", status: 200 },
+  { server: "agent", route: "GET /v1/status", status: 200 },
+  { server: "agent", route: "GET /health/ready", status: 200 },
+  { server: "agent", route: "GET /readyz", status: 200 },
+  { server: "agent", route: "GET /livez", status: 200 },
+  { server: "agent", route: "GET /metrics", status: 200 },
+  { server: "agent", route: "GET /v1/history", status: 200 },
+  { server: "agent", route: "GET /v1/settings", status: 409 },
 
-  { first, server: "balancer", route: "GET /v1/route", status: 200 },
-  { first, server: "balancer", route: "GET /v1/status", status: 200 },
-  { first, server: "balancer", route: "GET /livez", status: 200 },
+  { server: "balancer", route: "GET /v1/route", status: 200 },
+  { server: "balancer", route: "GET /v1/status", status: 200 },
+  { server: "balancer", route: "GET /livez", status: 200 },
   { server: "balancer", route: "GET /v1/names", status: 200 },
+  { server: "balancer", route: "GET /metrics", status: 200 },
+  { server: "balancer", route: "GET /v1/drains", status: 200 },
+  { server: "balancer", route: "GET /v1/offers/probes", path: "/v1/offers/probes?site=paris", status: 200 },
   {
-    first,
+    server: "balancer",
+    route: "GET /v1/explain",
+    path: "/v1/explain?name=ledger.example.test&source=192.0.2.1",
+    status: 200,
+  },
+  { server: "balancer", route: "POST /v1/drains", body: {}, status: 400 },
+  { server: "balancer", route: "POST /v1/drains/exchange", body: {}, status: 400 },
+  {
     server: "balancer",
     route: "POST /v1/rows",
     body: { ...SENDER, region: "eu-west", sites: [] },
@@ -49,11 +57,10 @@ export const REQUESTS: readonly RouteRequest[] = [
   },
   { server: "balancer", gateway: true, route: "POST /v1/look", body: { site: "paris" }, status: 204 },
 
-  { first, server: "ledger", route: "GET /health/live", status: 200 },
-  { first, server: "ledger", route: "GET /health/ready", status: 200 },
-  { first, server: "ledger", route: "GET /openapi.json", status: 200 },
+  { server: "ledger", route: "GET /health/live", status: 200 },
+  { server: "ledger", route: "GET /health/ready", status: 200 },
+  { server: "ledger", route: "GET /openapi.json", status: 200 },
   {
-    first,
     server: "ledger",
     route: "PUT /v1/registers/:key",
     path: "/v1/registers/k",
@@ -61,20 +68,18 @@ export const REQUESTS: readonly RouteRequest[] = [
     status: 200,
   },
   {
-    first,
     server: "ledger",
     route: "POST /v1/registers/:key/compare-and-set",
     path: "/v1/registers/k/compare-and-set",
     body: { from: 1, to: 2 },
     status: 200,
   },
-  { first, server: "ledger", route: "GET /v1/registers/:key", path: "/v1/registers/k", status: 200 },
+  { server: "ledger", route: "GET /v1/registers/:key", path: "/v1/registers/k", status: 200 },
   { server: "ledger", route: "GET /v1/registers", path: "/v1/registers?prefix=k", status: 200 },
-  { first, server: "ledger", route: "POST /v1/journal", body: { id: "entry" }, status: 201 },
-  { first, server: "ledger", route: "POST /v1/journal", body: {}, status: 400 },
-  { first, server: "ledger", route: "GET /v1/journal", status: 200 },
+  { server: "ledger", route: "POST /v1/journal", body: { id: "entry" }, status: 201 },
+  { server: "ledger", route: "POST /v1/journal", body: {}, status: 400 },
+  { server: "ledger", route: "GET /v1/journal", status: 200 },
   {
-    first,
     server: "ledger",
     route: "PUT /v1/accounts/:name",
     path: "/v1/accounts/a",
@@ -82,7 +87,6 @@ export const REQUESTS: readonly RouteRequest[] = [
     status: 200,
   },
   {
-    first,
     server: "ledger",
     route: "PUT /v1/accounts/:name",
     path: "/v1/accounts/b",
@@ -90,34 +94,35 @@ export const REQUESTS: readonly RouteRequest[] = [
     status: 200,
   },
   {
-    first,
     server: "ledger",
     route: "POST /v1/transfers",
     body: { from: "a", to: "b", amount: 1 },
     status: 200,
   },
   {
-    first,
     server: "ledger",
     route: "POST /v1/transfers",
     body: { from: "a", to: "c", amount: 1 },
     status: 404,
   },
-  { first, server: "ledger", route: "GET /v1/accounts", status: 200 },
+  { server: "ledger", route: "GET /v1/accounts", status: 200 },
 
-  { first, server: "agent", route: "POST /v1/peers/returned", body: { site: "london" }, status: 403 },
+  { server: "agent", route: "POST /v1/peers/returned", body: { site: "london" }, status: 403 },
   {
-    first,
     server: "agent",
     route: "POST /v1/store",
     body: { lost: "london", by: "ada", reason: "test" },
     status: 409,
   },
+  { server: "agent", route: "POST /v1/probes", body: {}, status: 400 },
+  { server: "agent", route: "POST /v1/peers/check", body: { site: "london" }, status: 200 },
+  { server: "agent", route: "POST /v1/operations", body: {}, status: 400 },
+  { server: "agent", route: "GET /v1/operations/:id", path: "/v1/operations/absent", status: 404 },
   { server: "agent", route: "POST /v1/drill", body: {}, status: 400 },
-  { first, server: "agent", route: "POST /v1/workflows", body: {}, status: 400 },
-  { first, server: "agent", route: "POST /v1/workflows", body: { kind: "pause", by: "ada" }, status: 202 },
-  { first, server: "agent", route: "GET /v1/workflows/:id", path: "/v1/workflows/$WORKFLOW", status: 200 },
-  { first, server: "agent", route: "GET /v1/workflows/:id", path: "/v1/workflows/absent", status: 404 },
+  { server: "agent", route: "POST /v1/workflows", body: {}, status: 400 },
+  { server: "agent", route: "POST /v1/workflows", body: { kind: "pause", by: "ada" }, status: 202 },
+  { server: "agent", route: "GET /v1/workflows/:id", path: "/v1/workflows/$WORKFLOW", status: 200 },
+  { server: "agent", route: "GET /v1/workflows/:id", path: "/v1/workflows/absent", status: 404 },
 ];
 
 export async function observeUrl(name: string, url: string, init: RequestInit = {}): Promise<Observation> {

@@ -6,7 +6,6 @@ import { text } from "node:stream/consumers";
 import { type CommandResult, runCommand, startProcess } from "../../src/platform/runtime/process.ts";
 import { until } from "../support/until.ts";
 import type { Observation } from "./compare.ts";
-import { FIRST_RELEASE, type Release } from "./earlier-release.ts";
 
 export interface Case {
   /** The arguments, as the release spelled them. Single quotes group words, and `$NAME` is a variable. */
@@ -15,8 +14,6 @@ export interface Case {
   readonly upgradeStep?: string;
   /** The exit code that every release must return. The default is 0. */
   readonly exit?: number;
-  /** The first release has this command and these flags, too. */
-  readonly first?: true;
   /** A server: it runs until the table is done, and is then stopped with SIGTERM. */
   readonly background?: true;
   /** Repeats the command until it returns `exit` and prints `prints`, to wait for a server. */
@@ -36,12 +33,7 @@ export interface Session {
 
 const WAIT_MAX_MS = 60_000;
 
-export const casesOf = <Each extends { readonly first?: true }>(
-  release: Release | "current",
-  cases: readonly Each[],
-): readonly Each[] => cases.filter(({ first }) => first === true || release !== FIRST_RELEASE);
-
-export const argumentsOf = (line: string): string[] =>
+const argumentsOf = (line: string): string[] =>
   [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
 
 function observe({ line }: Case, { code, stdout, stderr }: CommandResult): Observation {

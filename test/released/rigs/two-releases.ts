@@ -1,4 +1,4 @@
-// Runs agents of an earlier release alongside agents of this one, and switches a site between the releases.
+// Runs agents of the last release alongside agents of this one, and switches a site between the releases.
 import { join } from "node:path";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { outlastCommand } from "../../../src/platform/runtime/process.ts";
@@ -6,10 +6,10 @@ import { type RigAgents, type RigAgentsOptions } from "../../support/rig/agents.
 import { type RigSiteName, RIG_SITES } from "../../support/rig/sites.ts";
 import { until } from "../../support/until.ts";
 
-export type Release = "first" | "this";
+export type Release = "last" | "this";
 
 export interface TwoReleases {
-  /** All sites begin with the earlier release. */
+  /** All sites begin with the last release. */
   readonly options: Required<Pick<RigAgentsOptions, "readHostname" | "isEarlierRelease" | "agentCommand">>;
   /**
    * Replaces the agent but keeps its child processes, as `systemctl reload` does. Returns how many milliseconds the
@@ -18,9 +18,9 @@ export interface TwoReleases {
   replaceAgent(agents: RigAgents, site: RigSiteName, release: Release): Promise<number>;
 }
 
-/** `released`: the directory of the earlier release. */
+/** `released`: the directory of the last release. */
 export function twoReleases(released: string): TwoReleases {
-  const releases = new Map<string, Release>(RIG_SITES.map((site) => [site, "first"]));
+  const releases = new Map<string, Release>(RIG_SITES.map((site) => [site, "last"]));
   return {
     options: {
       readHostname: false,

@@ -1,4 +1,4 @@
-// Runs inside the namespaces of test/support/rig/run-rig.ts: a consensus-based cluster starts with agents of the first release,
+// Runs inside the namespaces of test/support/rig/run-rig.ts: a consensus-based cluster starts with agents of the last release,
 // which are upgraded one by one while a client writes to every member. Sites fail and rejoin while the releases are
 // mixed, and finally one site is downgraded. Prints one line for each step, and then how many acknowledged writes each
 // member lacks.
@@ -40,7 +40,7 @@ async function main(): Promise<void> {
     ...options,
   });
   const acknowledged: AcknowledgedWrite[] = [];
-  const replaced = async (site: RigSiteName, release: "first" | "this") => {
+  const replaced = async (site: RigSiteName, release: "last" | "this") => {
     const awayMs = await replaceAgent(agents, site, release);
     await waitUntilHealthy(agents);
     printLine({ step: release === "this" ? "upgrade" : "downgrade", site, awayMs });
@@ -62,7 +62,7 @@ async function main(): Promise<void> {
     }
     await replaced("london", "this");
     await replaced("paris", "this");
-    await replaced("london", "first");
+    await replaced("london", "last");
     client.process.kill("SIGKILL");
     await client.read;
     for (const site of RIG_SITES) {

@@ -1,17 +1,13 @@
-// Runs inside the namespaces of test/support/rig/run-rig.ts: three sites start with agents of an earlier release, and the given
+// Runs inside the namespaces of test/support/rig/run-rig.ts: three sites start with agents of the last release, and the given
 // steps run while two clients write. Prints one line for each step, and finally which acknowledged writes each site
 // has.
 //   upgrade:SITE     replace only the site's agent with this release, as an operator would
-//   downgrade:SITE   go back to the earlier release
+//   downgrade:SITE   go back to the last release
 //   takeover         the primary site fails and rejoins
 //   switchover:SITE
-//   moved            all sites are upgraded; wait until Outlast's data in the engine has been migrated
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { type RigAgents, printKeys, type ServingSite, startRigAgents } from "../../support/rig/agents.ts";
-import { type RigClients, auditWrites, startRigClients } from "../../support/rig/clients.ts";
+import { auditWrites, startRigClients } from "../../support/rig/clients.ts";
 import { logProgress } from "../../support/rig/rig-drill.ts";
 import { type RigSiteName, RIG_SITES } from "../../support/rig/sites.ts";
 import { writeBothWays } from "../../support/rig/two-clients.ts";
@@ -22,47 +18,13 @@ const [role = "main", directory = "", released = "", ...steps] = process.argv.sl
 const self = fileURLToPath(import.meta.url);
 const PER_SECOND = 10;
 const HEALTHY_WITHIN_MS = 90_000;
-const MOVED_WITHIN_MS = 20_000;
-/** Longer than a successful write counts as evidence that the site can commit. */
-const QUIET_MS = 2_000;
-const ABLE_WITHIN_MS = 10_000;
 const printLine = (what: unknown) => process.stdout.write(`${JSON.stringify(what)}\n`);
 
 const { options, replaceAgent } = twoReleases(released);
-let clients: RigClients | null = null;
 
 const replace = (release: Release) => async (agents: RigAgents, site: RigSiteName) => ({
   awayMs: await replaceAgent(agents, site, release),
 });
-
-/**
- * Waits until Outlast's data in the engine has moved to a location unknown to the first release. Then stops the
- * clients, so that the primary's front-end must rely on its own probes to report that it can commit.
- */
-async function waitForEpochMigration(
-  agents: RigAgents,
-  _site: RigSiteName,
-  { primary }: ServingSite,
-): Promise<object> {
-  await until("epochs are moved", MOVED_WITHIN_MS, async () => {
-    const logs = await Promise.all(
-      RIG_SITES.map((each) => readFile(join(directory, `${each}.jsonl`), "utf8")),
-    );
-    return logs.some((log) => log.includes("moved the epoch history to Outlast's own database"))
-      ? true
-      : null;
-  });
-  await clients?.end();
-  await clock.sleep(QUIET_MS);
-  const report = async () => (await agents.status(primary))?.frontend.report ?? null;
-  const able = await until("its front-end can commit", ABLE_WITHIN_MS, async () =>
-    (await report())?.ableToCommit === true ? true : null,
-  ).catch(async (cause: unknown) => {
-    // Only a rig that fails shows its logs.
-    throw new Error(`the front-end of ${primary} reports ${JSON.stringify(await report())}`, { cause });
-  });
-  return { able };
-}
 
 async function loseAndReturn(
   agents: RigAgents,
@@ -90,8 +52,7 @@ const STEPS: Readonly<
   Record<string, (agents: RigAgents, site: RigSiteName, before: ServingSite) => Promise<object>>
 > = {
   upgrade: replace("this"),
-  downgrade: replace("first"),
-  moved: waitForEpochMigration,
+  downgrade: replace("last"),
   takeover: loseAndReturn,
   switchover: switchOver,
 };
@@ -114,7 +75,7 @@ async function main(): Promise<void> {
   });
   try {
     await agents.untilHealthy(HEALTHY_WITHIN_MS);
-    clients = await startRigClients([process.execPath, self, "write"]);
+    const clients = await startRigClients([process.execPath, self, "write"]);
     for (const step of steps) await carryOut(agents, step);
     await clients.end();
     for (const audit of await auditWrites(agents, clients.writes)) printLine(audit);

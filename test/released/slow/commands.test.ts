@@ -1,4 +1,4 @@
-// Runs command lines in their old spellings with an earlier release and with this one, each on its own copy of the same inputs.
+// Runs command lines with the last release and with this one, each on its own copy of the same inputs.
 import assert from "node:assert/strict";
 import { chmod, cp, mkdir, mkdtemp, readdir, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,16 +9,9 @@ import { outlastCommand, runCommandOk } from "../../../src/platform/runtime/proc
 import { NET } from "../../support/loopback.ts";
 import { BACKUP_CASES, CERTIFICATE_CASES, FILE_CASES, RESTORE_CASES, VOLUME_CASES } from "../cases.ts";
 import { differences, type Observation } from "../compare.ts";
-import {
-  earlierRelease,
-  programIn,
-  recorded,
-  type Release,
-  RELEASES,
-  SECOND_RELEASE,
-} from "../earlier-release.ts";
+import { earlierRelease, LAST_RELEASE, programIn, recorded, SECOND_RELEASE } from "../earlier-release.ts";
 import { observeUrl } from "../requests.ts";
-import { casesOf, runCases, type Session } from "../run-cases.ts";
+import { runCases, type Session } from "../run-cases.ts";
 import {
   POSTGRESQL_PASSWORD,
   startPostgresqlServer,
@@ -33,8 +26,8 @@ const STALE_READ = `{:process 0, :type :invoke, :f :write, :value 1}
 {:process 1, :type :ok, :f :read, :value 2}
 `;
 
-async function assertCompatible(release: Release, scenario: Scenario): Promise<void> {
-  const programs = [programIn(await earlierRelease(release)), outlastCommand()];
+async function assertCompatible(scenario: Scenario): Promise<void> {
+  const programs = [programIn(await earlierRelease(LAST_RELEASE)), outlastCommand()];
   const results = await Promise.allSettled(
     programs.map(async (program, index) => {
       const directory = await mkdtemp(join(tmpdir(), "outlast-released-"));
@@ -56,27 +49,31 @@ async function assertCompatible(release: Release, scenario: Scenario): Promise<v
 const writeSecret = (directory: string, name: string, text: string) =>
   writeFile(join(directory, name), text, { mode: 0o600 });
 
-for (const release of RELEASES)
-  test(`check, judge, convert and drill are compatible with ${release}`, () =>
-    assertCompatible(release, async (session) => {
-      const { directory } = session;
-      for (const name of ["examples", "evidence"])
-        await cp(recorded(release, name), join(directory, name), {
-          recursive: true,
-          filter: (path) => !path.endsWith("report.html"),
-        });
-      await writeFile(
-        join(directory, "invalid.yaml"),
-        "apiVersion: outlast.dev/v1alpha1\nkind: RecoveryPlan\n",
-      );
-      await writeFile(join(directory, "stale.edn"), STALE_READ);
-      const [DRILL = ""] = await readdir(join(directory, "evidence"));
-      return await runCases(casesOf(release, FILE_CASES), { ...session, variables: { DRILL } });
-    }));
+test("check, judge, convert and drill are compatible with 0.1.0", () =>
+  assertCompatible(async (session) => {
+    const { directory } = session;
+    await cp(join(await earlierRelease(LAST_RELEASE), "examples"), join(directory, "examples"), {
+      recursive: true,
+    });
+    await cp(recorded(SECOND_RELEASE, "evidence"), join(directory, "evidence"), {
+      recursive: true,
+      filter: (path) => !path.endsWith("report.html"),
+    });
+    await writeFile(
+      join(directory, "invalid.yaml"),
+      "apiVersion: outlast.dev/v1alpha1\nkind: RecoveryPlan\n",
+    );
+    await writeFile(join(directory, "stale.edn"), STALE_READ);
+    const [DRILL = ""] = await readdir(join(directory, "evidence"));
+    return await runCases(FILE_CASES, { ...session, variables: { DRILL } });
+  }));
 
-test(`certificates are compatible with ${SECOND_RELEASE}`, () =>
-  assertCompatible(SECOND_RELEASE, async (session) => {
-    const example = await readFile(recorded(SECOND_RELEASE, "examples/postgresql-yours.yaml"), "utf8");
+test("certificates are compatible with 0.1.0", () =>
+  assertCompatible(async (session) => {
+    const example = await readFile(
+      join(await earlierRelease(LAST_RELEASE), "examples/postgresql-yours.yaml"),
+      "utf8",
+    );
     let sites = 0;
     const plan = example
       .replaceAll(/region: [a-z-]+/g, (region) => `${region}, address: 127.0.0.${(sites += 1)}`)
@@ -85,13 +82,13 @@ test(`certificates are compatible with ${SECOND_RELEASE}`, () =>
     return await runCases(CERTIFICATE_CASES, session);
   }));
 
-test(`volumes are compatible with ${SECOND_RELEASE}`, () =>
-  assertCompatible(SECOND_RELEASE, (session, HOST) =>
+test("volumes are compatible with 0.1.0", () =>
+  assertCompatible((session, HOST) =>
     runCases(VOLUME_CASES, { ...session, variables: { HOST, DIRECTORY: session.directory } }),
   ));
 
 test(`the backup repository of ${SECOND_RELEASE} restores to 150 rows, and the lost rows can be copied back`, () =>
-  assertCompatible(SECOND_RELEASE, async (session, host) => {
+  assertCompatible(async (session, host) => {
     const { directory } = session;
     const read = (name: string) => readFile(recorded(SECOND_RELEASE, name), "utf8");
     await runCommandOk(["tar", "-C", directory, "-xf", recorded(SECOND_RELEASE, "backup-repository.tar")]);
@@ -109,8 +106,8 @@ test(`the backup repository of ${SECOND_RELEASE} restores to 150 rows, and the l
     return await runCases(RESTORE_CASES, { ...session, variables });
   }));
 
-test(`scheduled backups and their metrics are compatible with ${SECOND_RELEASE}`, () =>
-  assertCompatible(SECOND_RELEASE, async (session, HOST) => {
+test("scheduled backups and their metrics are compatible with 0.1.0", () =>
+  assertCompatible(async (session, HOST) => {
     const { directory } = session;
     await writeSecret(directory, "password", "a-test-password\n");
     await mkdir(join(directory, "files"));

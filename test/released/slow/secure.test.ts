@@ -7,7 +7,7 @@ import { provideSystemTools } from "../../../src/platform/provisioning/system-to
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { volumeMountObstacle } from "../../../src/storage/volumes/mount.ts";
 import { runRig } from "../../support/rig/run-rig.ts";
-import { earlierRelease, LAST_CLEAR_TEXT_RELEASE } from "../earlier-release.ts";
+import { earlierRelease, LAST_RELEASE } from "../earlier-release.ts";
 import type { SecureEtcdReport } from "../rigs/secure-etcd-rig.ts";
 import type { SecureReport } from "../rigs/secure-rig.ts";
 
@@ -26,7 +26,7 @@ for (const [example, sites, standbys, ...options] of [
     before(async () => {
       if (example === "volume")
         orThrow(await provideSystemTools(["nbdfuse"], defaultCacheDirectory(), AbortSignal.timeout(120_000)));
-      const released = await earlierRelease(LAST_CLEAR_TEXT_RELEASE);
+      const released = await earlierRelease(LAST_RELEASE);
       const [line] = await runRig<SecureReport>(
         "test/released/rigs/secure-rig.ts",
         [released, example, ...options],
@@ -64,7 +64,7 @@ for (const [example, sites, standbys, ...options] of [
   });
 
 test("a distributed etcd is upgraded and secured, and no acknowledged write is lost", async (t) => {
-  const released = await earlierRelease(LAST_CLEAR_TEXT_RELEASE);
+  const released = await earlierRelease(LAST_RELEASE);
   const [report] = await runRig<SecureEtcdReport>(
     "test/released/rigs/secure-etcd-rig.ts",
     [released],

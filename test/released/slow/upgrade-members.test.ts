@@ -1,9 +1,9 @@
-// Upgrades a consensus-based cluster from the first release to this one and downgrades one site, while a client writes
+// Upgrades a consensus-based cluster from the last release to this one and downgrades one site, while a client writes
 // to every member.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runRig } from "../../support/rig/run-rig.ts";
-import { earlierRelease, FIRST_RELEASE } from "../earlier-release.ts";
+import { earlierRelease, LAST_RELEASE } from "../earlier-release.ts";
 
 interface Line {
   readonly step?: string;
@@ -15,7 +15,7 @@ interface Line {
 test("etcd stays a cluster with agents of both releases, and loses no acknowledged write", async () => {
   const lines = await runRig<Line>(
     "test/released/rigs/upgrade-members-rig.ts",
-    [await earlierRelease(FIRST_RELEASE)],
+    [await earlierRelease(LAST_RELEASE)],
     290_000,
   );
   const steps = lines.flatMap(({ step, site }) => (step === undefined ? [] : [`${step} ${site}`]));

@@ -83,9 +83,9 @@ export interface RigAgentsOptions {
   /** The name of a plan in examples/. The default is postgresql-synchronous. */
   readonly example?: string;
   readonly change?: (plan: Plan) => Plan;
-  /** Whether the plan has a host name for standbys. The default is true; the first release does not support it. */
+  /** Whether the plan has a host name for standbys. The default is true. */
   readonly readHostname?: boolean;
-  /** Whether an earlier release creates the workload. Its plan cannot say `certificates: none`, as the others do. */
+  /** Whether release 0.1.0 creates the workload. Its plan cannot say `certificates: none`, as the others do. */
   readonly isEarlierRelease?: boolean;
   /** Restarts an agent that exits, as a service manager would, except while FOLDER/SITE.hold exists. */
   readonly serviced?: boolean;

@@ -1,14 +1,9 @@
-// Replaces the package of the previous release with this one, one site at a time and under a live client. Whatever the mix
-// of releases, only the primary admits clients. It runs on Debian 12, because that release's fence does not open on 13.
+// Replaces the package of release 0.1.0 with this one, one site at a time and under a live client. Whatever the mix
+// of releases, only the primary admits clients.
 import assert from "node:assert/strict";
 import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
-import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { orThrow } from "../../../../src/core/outcome.ts";
-import { etcdEngine } from "../../../../src/engines/etcd/engine.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
-import { earlierRelease, THIRD_RELEASE } from "../../../released/earlier-release.ts";
-import { progress } from "../../../support/provisioning.ts";
+import { earlierRelease, LAST_RELEASE } from "../../../released/earlier-release.ts";
 import { admitsClients, AUDIT_QUERY, psqlCommand, startLiveClient } from "../live-client.ts";
 import {
   ADOPTION_SECTION,
@@ -19,23 +14,18 @@ import {
 import { startManualPageSession, writeCommand } from "../run-manual-page.ts";
 import { buildDebianPackage, type ServerLab, testOnServers } from "../test-on-servers.ts";
 
-/** That release's package has no etcd, and its agent accepts only this version and one other. */
-const RELEASED_ETCD = "3.6.16";
 const AGENT_PID = "systemctl show --value --property MainPID outlast-agent";
 const DATABASE_PID = "pgrep -o -x postgres";
 /** The released cluster runs in clear text, which fails the status unless the plan asks for it. */
 const STATUS = `sed "/^spec:/a\\  certificates: none" shop.yaml >clear-text.yaml && outlast status -f clear-text.yaml`;
 
 async function addReleasedPackage(files: string): Promise<void> {
-  await buildDebianPackage(await earlierRelease(THIRD_RELEASE), join(files, "root/released"));
-  const engine = etcdEngine({ cacheDirectory: defaultCacheDirectory(), progress });
-  const { programs } = orThrow(await engine.provision(RELEASED_ETCD, AbortSignal.timeout(900_000)));
-  cpSync(programs["etcd"] ?? assert.fail("etcd has no binary"), join(files, "usr/local/bin/etcd"));
+  await buildDebianPackage(await earlierRelease(LAST_RELEASE), join(files, "root/released"));
 }
 
 async function replaceAgents({ network, postgresqlVersion }: ServerLab): Promise<void> {
   // The release is installed by its own guide.
-  const guide = await runCommandOk(["git", "show", `${THIRD_RELEASE}:docs/how-to/adopt.md`]);
+  const guide = await runCommandOk(["git", "show", `${LAST_RELEASE}:docs/how-to/adopt.md`]);
   const { commands, plan, addresses } = readAdoptionGuide(postgresqlVersion, guide.stdout);
   await using page = await startManualPageSession(network, addresses);
   await page.each(`apt-get install --yes ./released/outlast_*.deb && ${writeCommand("shop.yaml", plan)}`);
@@ -98,6 +88,6 @@ await testOnServers(
   import.meta.url,
   { release: "12", addFiles: addReleasedPackage },
   {
-    [`agents of ${THIRD_RELEASE} are replaced, and their fences stay correct`]: replaceAgents,
+    "agents of 0.1.0 are replaced, and their fences stay correct": replaceAgents,
   },
 );
