@@ -462,7 +462,7 @@ const CLUSTER_SET: ConditionReasons = {
     ],
     [
       "NotProbed",
-      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or a ready node has no DNS or probe pod that responds to the gateway",
+      "Unknown: that probe has not run. The other cluster has no ready DNS pod, or a ready node has no DNS or probe pod that responds to the gateway",
     ],
     ["ExportConflict", "The clusters' exports of a Service differ"],
   ],

@@ -200,7 +200,7 @@ export interface BackupRecord {
   readonly serverStartSecond?: number;
   /** Base backup: the snapshot with the configuration files that were outside the data directory. */
   readonly config?: string | null;
-  /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */
+  /** A restore test that failed: its error code. `of` is then null. */
   readonly failed?: string | null;
   /** Base backup: release 0.1.0 never backed up this workload, so restore tests and data reads are on by default. */
   readonly verifiesByDefault?: true;

@@ -22,7 +22,7 @@ const PORT: ServedPort = {
 };
 const BLOCKED = blockingProblem("CLIENT_PORT_BLOCKED", "cannot be reached", "open it");
 
-/** With null, the primary's agent is of an earlier release. */
+/** With null, the primary's agent reports no probes. */
 function statusWith(port: Partial<ServedPort> | null, problems: readonly SiteProblem[] = []) {
   const responses = EXAMPLE_SITES.map((site) => {
     const answer = siteResponse(site);
@@ -76,7 +76,7 @@ test("a blocked port is a problem in the metrics too, and availability is unknow
   assert.deepEqual(partly.summary, [false, "True", "PrimaryServes", "outside"]);
 });
 
-test("a primary of an earlier release stays available, and is shown as not checked", () => {
+test("a primary that reports no probes stays available, and is shown as not checked", () => {
   assert.deepEqual(statusWith(null).summary, [true, "True", "PrimaryServes", "none"]);
 });
 

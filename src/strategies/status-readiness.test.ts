@@ -81,15 +81,6 @@ test("an unreachable peer counts against a site only while that peer is running"
   );
 });
 
-test("an agent of an earlier release keeps the exit code, and is not said to be able to take over", () => {
-  const responses = [checked("paris"), checked("frankfurt"), siteResponse("london")];
-  assert.deepEqual(summary(...responses), [true, "StandbyReady", "no yes unknown"]);
-  assert.match(
-    joined(...responses).conditions[2]?.message ?? "",
-    /^frankfurt can be promoted; london: .* too old/,
-  );
-});
-
 test("a site whose plan differs in acknowledgeFrom fails the status, whichever plan the status has", () => {
   const sites = examplePostgresPlan().sites.map((site) =>
     site.name === "paris" ? site : { ...site, region: "east" },

@@ -442,7 +442,7 @@ test("commits cancelled while waiting for a standby are reported for the primary
     `${start}unknown, the log is in no file`,
   );
   assert.equal(statusWith({ count: 0, since: WALL, because: null }, 0), null, "no commit waits");
-  assert.equal(statusWith(null), null, "an agent of an earlier release");
+  assert.equal(statusWith(null), null, "an engine that does not count them");
 });
 
 test("corrupt pages are reported with a remedy, which for a primary begins with a switchover", () => {

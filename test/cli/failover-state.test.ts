@@ -9,7 +9,7 @@ import { test, type TestContext } from "node:test";
 import { AGENT_ROUTES } from "../../src/core/api/agent-routes.ts";
 import { PORTS } from "../../src/core/plan/plan.ts";
 import { outlastCommand, runCommand } from "../../src/platform/runtime/process.ts";
-import { siteResponse, withEpochRecord } from "../failover/status/example-responses.ts";
+import { sentStatusOf, siteResponse, withEpochRecord } from "../failover/status/example-responses.ts";
 import { NET } from "../support/loopback.ts";
 
 const addressOf = (site: string) => `127.${NET}.53.${site === "paris" ? 1 : 2}`;
@@ -42,9 +42,8 @@ async function startAgent(t: TestContext, { recovery, rebuild = rebuilt, workflo
   await writeFile(join(directory, "token"), "a token\n");
   const requests: Promise<unknown>[] = [];
   const frankfurt = createServer((request, response) => {
-    const { status } = siteResponse("frankfurt", { leaseAgeMs: 9_000, ...recovery?.() });
-    if (request.method !== "POST")
-      return response.end(JSON.stringify(status.kind === "known" && status.value));
+    const status = sentStatusOf(siteResponse("frankfurt", { leaseAgeMs: 9_000, ...recovery?.() }));
+    if (request.method !== "POST") return response.end(JSON.stringify(status));
     requests.push(json(request));
     const [code, body] = request.url === AGENT_ROUTES.rebuildStore.path ? rebuild() : workflow();
     return response.writeHead(code).end(JSON.stringify(body));
@@ -74,13 +73,6 @@ test("a dry run prints the agent's estimate, and a failover is sent only in the 
   assert.equal(stale.code, 4);
   assert.equal((await requests()).length, 2);
   assert.partialDeepStrictEqual(await requests(), [{ lost: ["paris"] }, { kind: "failover", lastEpoch: 7 }]);
-});
-
-test("an agent that cannot estimate the loss of two sites is reported as too old", async (t) => {
-  const { failover } = await startAgent(t, {
-    rebuild: () => [409, { error: "the other site is paris, not paris" }],
-  });
-  assert.match((await failover("--dry-run", "--lost=paris")).stderr, /AGENT_TOO_OLD/);
 });
 
 test("--lost sends the epoch with the rebuild, and the rebuilt store's epoch with the failover", async (t) => {

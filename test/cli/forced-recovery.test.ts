@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { AGENT_ROUTES } from "../../src/core/api/agent-routes.ts";
 import { PORTS } from "../../src/core/plan/plan.ts";
 import { outlastCommand, runCommand } from "../../src/platform/runtime/process.ts";
-import { siteResponse } from "../failover/status/example-responses.ts";
+import { sentStatusOf, siteResponse } from "../failover/status/example-responses.ts";
 import { NET } from "../support/loopback.ts";
 
 const addressOf = (site: string) => `127.${NET}.156.${["paris", "frankfurt", "london"].indexOf(site) + 1}`;
@@ -22,9 +22,8 @@ test("if another site is the primary of the new store, no failover is started ag
   await writeFile(join(directory, "token"), "a token\n");
   const otherRequests: unknown[] = [];
   const london = createServer((request, response) => {
-    const { status } = siteResponse("london");
-    if (request.method !== "POST")
-      return response.end(JSON.stringify(status.kind === "known" && status.value));
+    const status = sentStatusOf(siteResponse("london"));
+    if (request.method !== "POST") return response.end(JSON.stringify(status));
     if (request.url !== AGENT_ROUTES.rebuildStore.path) otherRequests.push(request.url);
     return response.writeHead(202).end(JSON.stringify({ site: "london", generation: 1, what: "forced" }));
   });

@@ -45,6 +45,8 @@ test("the problems of `eastwest status` and `eastwest verify` have the key `plac
     keyCreatedAt: "2026-01-01T00:00:00.000Z",
     incarnation: "1",
     mtu: 1420,
+    configuredEndpoint: null,
+    rotateKeysEveryMs: 1,
     problem: { code: "TUNNEL_RETIRED", what: "retired", where: "paris", next: "restart it" },
     links: [],
   };

@@ -7,14 +7,13 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { PORTS } from "../../src/core/plan/plan.ts";
 import { outlastCommand, runCommand } from "../../src/platform/runtime/process.ts";
-import { siteResponse } from "../failover/status/example-responses.ts";
+import { sentStatusOf, siteResponse } from "../failover/status/example-responses.ts";
 import { NET } from "../support/loopback.ts";
 
 const addresses = ["paris", "frankfurt", "london"].map(
   (name, at) => [name, `127.${NET}.52.${at + 1}`] as const,
 );
-const reading = siteResponse("paris").status;
-const healthy = reading.kind === "known" ? reading.value : assert.fail();
+const healthy = sentStatusOf(siteResponse("paris"));
 const problem = {
   code: "CLIENT_PATH_BROKEN",
   severity: "blocking",
@@ -31,12 +30,15 @@ let primaryStatus: object | null = healthy;
 const DONE = { id: "7-a", kind: "switchover", step: null, proofs: [], ended: "done", endedBecause: null };
 let ended: object = DONE;
 
+let changeCount = 0;
+
 let directory = "";
 const servers = addresses.map(([name, address]) => ({
   address,
   server: createServer((request, answer) => {
     const status = name === "paris" ? primaryStatus : healthy;
     if (status === null) return void answer.destroy();
+    if (request.method === "POST") changeCount += 1;
     answer.statusCode = request.method === "POST" ? 202 : 200;
     answer.end(JSON.stringify(request.url === "/v1/status" ? status : ended));
   }),
@@ -81,6 +83,19 @@ test("a failover fails if the healthy primary that it was to replace serves agai
     (await outlast("failover", "--depose-primary", "--reason", "suspect disk")).stderr,
     /ANOTHER_SERVES/,
   );
+});
+
+test("an agent older than 0.1.0 gets no request, and the status names it", async (t) => {
+  t.after(() => (primaryStatus = healthy));
+  primaryStatus = { ...healthy, clientPath: undefined };
+  changeCount = 0;
+  const { code, stderr } = await outlast("pause", "--via", "paris");
+  assert.match(stderr, /^outlast: AGENT_TOO_OLD the agent of paris runs a version .* older than 0\.1\.0/);
+  assert.deepEqual([code, changeCount], [4, 0]);
+  const status = () => runCommand(outlastCommand("status", "-f", join(directory, "plan.yaml")));
+  assert.match((await status()).stdout, /AGENT_TOO_OLD/);
+  primaryStatus = healthy;
+  assert.doesNotMatch((await status()).stdout, /AGENT_TOO_OLD/);
 });
 
 test("with --via, the new primary's client port is checked too, or a warning says that it was not", async () => {

@@ -83,7 +83,7 @@ test("an epoch that only the copy of the store shows is returned, and prevents n
   });
 });
 
-test("a request that an earlier release sends leaves the data loss to the failover", async () => {
+test("a request without allowDataLoss leaves the data loss to the failover", async () => {
   assert.partialDeepStrictEqual(await rebuild({}, { whenReplicaLost: "continue" }), { isChanged: true });
 });
 

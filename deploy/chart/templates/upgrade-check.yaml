@@ -4,15 +4,13 @@
 {{- fail "This cluster may have plans, but the chart cannot read them, as under Argo CD or a client-side dry run. Set namespaces and hostNetwork to cover the existing plans, and then set checkExistingPlans=false" }}
 {{- end }}
 {{- if not (.Capabilities.APIVersions.Has "outlast.dev/v1alpha1/FailoverRequest") }}
-{{- fail "Nothing was changed, because the cluster has the CRDs of an earlier release, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
+{{- fail "Nothing was changed, because the cluster has CRDs older than 0.1.0, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
 {{- end }}
 {{- $rights := (include "outlast.rights" . | fromJson) }}
 {{- $before := splitList "," (dig "metadata" "annotations" "outlast.dev/features" "" (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "outlast-operator-plans")) }}
 {{- $wasEverywhere := lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "outlast-operator-plans" }}
 {{- if lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "outlast-operator" }}
-{{- $wasEverywhere = true }}
-{{- $before = list "hostNetwork" "restores" "externalDns" }}
-{{- if lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "outlast-operator-sites" }}{{ $before = append $before "siteNamespace" }}{{ end }}
+{{- fail "Nothing was changed, because the installed chart is older than 0.1.0: upgrade to 0.1.0 first. If the ClusterRoleBinding outlast-operator is only a leftover, delete it" }}
 {{- end }}
 {{- $losses := list }}{{ $remedies := list }}{{ $missing := list }}
 {{- range $plan := (lookup "outlast.dev/v1alpha1" "RecoveryPlan" "" "").items }}

@@ -5,16 +5,16 @@ export const workflowResponseSchema = z.object({
   id: z.string(),
   kind: z.string(),
   step: z.string().nullable(),
-  /** The site that the step is waiting for, if it concerns one site. Absent in earlier releases. */
+  /** The site that the step is waiting for, if it concerns one site. */
   stepSite: z.string().optional(),
   proofs: z.array(z.object({ what: z.string(), by: z.string() })),
   ended: z.enum(["done", "cancelled", "refused"]).nullable(),
   endedBecause: z.string().nullable(),
-  /** The workflow has promoted a site, whatever its later steps do. Absent in earlier releases. */
+  /** The workflow has promoted a site, whatever its later steps do. */
   hasPromoted: z.boolean().optional(),
   /** A switchover or failback has taken the old primary out of service. */
   hasReleased: z.boolean().optional(),
-  /** The workflow has, or may have, done more than prepare. Absent in earlier releases. */
+  /** The workflow has, or may have, done more than prepare. Absent in release 0.1.0. */
   mayHaveChanged: z.boolean().optional(),
   /** The requester. */
   by: z.string().optional(),
@@ -47,7 +47,7 @@ export const workflowRequestSchema = z.object({
   allowDataLoss: z.boolean().optional(),
   /** With a reason, permits a failover from a primary that is serving. Release 0.1.0 requires only the reason. */
   deposePrimary: z.boolean().optional(),
-  /** Refuses the request if a primary of a later epoch has served. Earlier releases ignore it. */
+  /** Refuses the request if a primary of a later epoch has served. */
   lastEpoch: z.int().optional(),
 });
 export type WorkflowRequestBody = z.infer<typeof workflowRequestSchema>;
@@ -121,7 +121,7 @@ export const historyEntrySchema = z.object({
     .nullable(),
   /** Null until the old primary's site and any unchecked voters return, or if they cannot show the loss. */
   reallyLost: z.object({ transactions: z.int(), words: z.string() }).nullable(),
-  /** Why `reallyLost` is null for a change of primary. Earlier releases omit it. */
+  /** Why `reallyLost` is null for a change of primary. */
   lossUnknownBecause: z.string().optional(),
   /** The unlogged tables that had rows and were not expendable. Absent if there were none. */
   emptiedTables: z.array(z.string()).readonly().optional(),

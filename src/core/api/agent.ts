@@ -117,7 +117,7 @@ export const agentStatusSchema = z.object({
   engine: z.object({ kind: z.string(), version: z.string(), source: z.string() }),
   /** The plan's values that a joining site takes over (src/plan/creation-defaults.ts). */
   creationValues: z.record(z.string(), z.string()).optional(),
-  /** The format versions that this agent understands (docs/reference/formats.md). If absent, each is version 1. */
+  /** The format versions that this agent understands (docs/reference/formats.md). A primary of 0.1.0 migrates no data without it. */
   formats: z.object({ engine: z.int() }).optional(),
   member: z.object({
     state: z.enum(["waiting", "replacing", "running", "stopped"]),
@@ -160,7 +160,7 @@ export const agentStatusSchema = z.object({
       fenceLeavesOpen: z.array(z.string()),
       /** How often this site's lease has lapsed while it was the primary, since the agent started. */
       leaseLapses: z.int().optional(),
-      /** The result of the last readiness check. Absent if this agent's release has no such check. */
+      /** The result of the last readiness check. Absent on a witness. */
       readiness: z
         .object({
           /** Null until the first check has finished. */
@@ -294,7 +294,7 @@ export const agentStatusSchema = z.object({
     })
     .optional(),
   frontend: z.object({ pid: z.int().nullable(), report: agentSiteReportSchema.nullable() }),
-  /** The probes of this site's client ports. Absent on a witness, and if this agent's release has no such probes. */
+  /** The probes of this site's client ports. Absent on a witness. */
   clientPath: z
     .object({
       ports: z.array(servedPortSchema).readonly(),
@@ -314,7 +314,7 @@ export const agentStatusSchema = z.object({
   tlsStage: z.enum(TLS_STAGES).optional(),
   /** Present while a drill has reserved or isolated this site. */
   drill: drillReservationSchema.optional(),
-  /** Routine operations. Absent if this agent takes no part in them (a witness, or an earlier release). */
+  /** Routine operations. Absent if this agent takes no part in them, as on a witness. */
   operations: z
     .object({ running: operationResponseSchema.nullable(), scheduled: operationResponseSchema.nullable() })
     .optional(),

@@ -1,6 +1,6 @@
 // Defines the format in which an offer is sent to a DNS server and saved there.
 //
-// Earlier releases reject a whole offer if one address in `applications` is not IPv4, and ignore unknown fields. An
+// Release 0.1.0 rejects a whole offer if one address in `applications` is not IPv4. An
 // application with other targets is therefore listed in `extendedApplications`, and its IPv4 addresses, if it has any,
 // also in `applications`.
 import { isIPv4 } from "node:net";

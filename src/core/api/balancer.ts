@@ -128,11 +128,10 @@ export const balancerStatusSchema = z.object({
   unreadyApplications: z.array(z.string()).optional(),
   /** The sites in whose name two processes send health reports or offers to this DNS server. */
   duplicateSenders: z.array(z.string()).optional(),
-  /** Plan key → a digest of the value with which the balancer runs. Absent on a balancer of an earlier release. */
-  settings: z.record(z.string(), z.string()).optional(),
-  /** Absent on a balancer of an earlier release, which ignores drains. */
-  drains: drainStatusSchema.optional(),
-  /** Absent on a gateway, in a pod with its own network, and on a balancer of an earlier release. */
+  /** Plan key → a digest of the value with which the balancer runs. */
+  settings: z.record(z.string(), z.string()),
+  drains: drainStatusSchema,
+  /** Absent on a gateway, and in a pod with its own network. */
   peerDns: z.array(peerDnsStatusSchema).optional(),
   planes: z.array(
     z.object({

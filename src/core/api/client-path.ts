@@ -47,7 +47,7 @@ export const probeReportSchema = z.object({
       remedy: printable.max(PROBLEM_TEXT_MAX),
     })
     .optional(),
-  /** Why one of the observer's own checks could not run. Agents of earlier releases ignore it. */
+  /** Why one of the observer's own checks could not run. */
   checkError: printable.max(PROBLEM_TEXT_MAX).optional(),
 });
 export type ProbeReport = z.infer<typeof probeReportSchema>;

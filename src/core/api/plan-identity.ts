@@ -17,7 +17,7 @@ export const withPlanIdentity = (plan: RoutingPlan, body: object): object => ({
 
 const identified = z.object({ plan: z.string() });
 
-/** Returns why a request body is not meant for this plan, or null. Earlier releases send no identity. */
+/** Returns why a request body is not meant for this plan, or null. The identity is optional in the API. */
 export function planMismatch(plan: RoutingPlan, body: unknown): string | null {
   const own = identityOf(plan);
   const sent = identified.safeParse(body).data?.plan ?? own;

@@ -26,8 +26,8 @@ const linkStatusSchema = z.object({
   state: z.enum(["up", "degraded", "down"]),
   /** The UDP address that WireGuard currently sends to. */
   endpoint: z.string().nullable(),
-  /** The peer's HOST:PORT in this member's configuration, or null if it has none. Absent in an earlier release. */
-  configuredEndpoint: z.string().nullable().optional(),
+  /** The peer's HOST:PORT in this member's configuration, or null if it has none. */
+  configuredEndpoint: z.string().nullable(),
   /** Null while the link is down. */
   roundTripMs: z.number().nullable(),
   lastHandshakeAt: z.string().nullable(),
@@ -53,10 +53,9 @@ export const tunnelStatusSchema = z.object({
   /** Identifies the member's volume. */
   incarnation: z.string(),
   mtu: z.int(),
-  /** This member's own HOST:PORT in its configuration, or null if it has none. Absent in an earlier release. */
-  configuredEndpoint: z.string().nullable().optional(),
-  /** Absent in an earlier release. */
-  rotateKeysEveryMs: z.number().optional(),
+  /** This member's own HOST:PORT in its configuration, or null if it has none. */
+  configuredEndpoint: z.string().nullable(),
+  rotateKeysEveryMs: z.number(),
   /** A problem of this member, as opposed to one of its links. */
   problem: tunnelProblemSchema.nullable(),
   links: z.array(linkStatusSchema),

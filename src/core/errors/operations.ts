@@ -4,8 +4,9 @@ import type { ErrorEntries } from "./entry.ts";
 export const OPERATION_ERRORS = {
   AGENT_TOO_OLD: {
     exitCodes: [4],
-    meaning: "The agents that responded run an earlier release that does not support this request.",
-    remedy: "Upgrade Outlast on every site, then run the command again.",
+    meaning:
+      "An agent is older than 0.1.0, from which a rolling upgrade starts, or it runs 0.1.0, which lacks this command. Nothing was changed, and the workload keeps running.",
+    remedy: "Upgrade Outlast on every site. The upgrade guide has the steps for development versions.",
   },
   ANOTHER_SERVES: {
     exitCodes: [1],

@@ -60,8 +60,7 @@ export const PLAN_AND_BALANCER_ERRORS = {
   },
   BALANCER_TOO_OLD: {
     exitCodes: [4],
-    meaning:
-      "The DNS servers run an earlier release of Outlast, which does not support the command. Nothing was changed.",
+    meaning: "The balancers that responded run a version of Outlast older than 0.1.0. Nothing was changed.",
     remedy: "Upgrade Outlast on every site and gateway.",
   },
   BALANCER_UNKNOWN: {
@@ -100,7 +99,7 @@ export const PLAN_AND_BALANCER_ERRORS = {
     meaning:
       "`outlast route drain` or `outlast route enable` could not confirm that its request is in effect on every DNS server and gateway. The exit code is 1 if a balancer still sends clients to the drained site or a newer request has replaced this one, and 5 if a balancer's state is unknown.",
     remedy:
-      "A balancer that is down or partitioned learns of a recorded request when it reaches another one. Upgrade balancers of an earlier release, which ignore drains. The command is safe to repeat.",
+      "A balancer that is down or partitioned learns of a recorded request when it reaches another one. The command is safe to repeat.",
   },
   FORWARDING_BLOCKED: {
     exitCodes: [],

@@ -99,7 +99,7 @@ export const STATUS_ERRORS = {
   DNS_PORT_UNCHECKED: {
     exitCodes: [],
     meaning:
-      "No other DNS server has been able to test a DNS server's port 53, so a firewall may be blocking it. This is normal for a few seconds after a start, and on a DNS server whose plan has no other one, or only ones of an earlier release.",
+      "No other DNS server has been able to test a DNS server's port 53, so a firewall may be blocking it. This is normal for a few seconds after a start, and on a DNS server whose plan has no other one.",
     remedy:
       "Repeat the command, on another machine if the plan has one DNS server. If this lasts, check that the balancers may connect to port 7500 of each other.",
   },

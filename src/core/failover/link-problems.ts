@@ -1,5 +1,5 @@
 // Finds links that are too long, and timings that are too short for the links. `outlast check` refuses both. An agent only
-// reports them, because an upgrade must not stop a workload whose plan an earlier release accepted. Pure.
+// reports them, because an upgrade must not stop a workload whose plan release 0.1.0 accepted. Pure.
 import { longestRoundTripMs, type Plan } from "../plan/plan.ts";
 import type { PlanPath } from "../plan/violation.ts";
 import { formatDurationMs as show } from "../text/units.ts";

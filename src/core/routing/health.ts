@@ -30,7 +30,7 @@ export interface ProbeSubject {
 
 export interface SiteHealth {
   readonly site: string;
-  /** Absent in a joint verdict, and in the reports of earlier releases. */
+  /** Absent in a joint verdict. */
   readonly probed?: ProbeSubject | undefined;
   readonly reachable: boolean;
   readonly ableToCommit: boolean;
@@ -58,7 +58,7 @@ export interface SiteHealth {
   readonly uncheckedAddresses?: readonly string[] | undefined;
   /** Present if the site's database failed the latest commit check. Absent in a joint verdict. */
   readonly commitFailure?: CommitFailure | undefined;
-  /** Why a gateway cannot reach the site's agent. Gateways of earlier releases do not report this. */
+  /** Why a gateway cannot reach the site's agent. */
   readonly agentError?: string | undefined;
 }
 

@@ -29,7 +29,7 @@ export async function beginTurn(given: PlanTurn): Promise<TurnStart> {
   const start = { turn: { ...given, resource }, Permitted, credentials: null, refusal: null };
   if ("reason" in resolved) return { ...start, refusal: resolved };
   const site = existingSiteObject(cluster, resource);
-  // An earlier release's site has certificates only if its plan was once permitted to ask for them.
+  // A site of release 0.1.0 has certificates only if its plan was once permitted to ask for them.
   const isEarlierSite =
     site !== undefined && !usesCurrentDefaults(resource) && !isBalancerOnlyResource(resource);
   memory.mayUseOwnCertificate =

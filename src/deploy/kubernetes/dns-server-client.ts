@@ -45,7 +45,6 @@ export async function fetchApplicationProbes(
   try {
     const path = `${BALANCER_ROUTES.offerProbes.path}?site=${encodeURIComponent(site)}`;
     const { status, body } = await requestJson(urlOf(plan, prober, path), signal);
-    if (status === 404) return "it runs an earlier release";
     return applicationProbesSchema.safeParse(body).data ?? `HTTP ${status}`;
   } catch (cause) {
     return signal.aborted ? "timed out" : requestErrorMessage(cause);
@@ -60,15 +59,11 @@ export async function sendOffer(
   signal: AbortSignal,
 ): Promise<string | null> {
   try {
-    const encoded = encodeOffer(offer);
     const { status, body } = await requestJson(
       urlOf(plan, site, BALANCER_ROUTES.offers.path),
       signal,
-      withPlanIdentity(plan, encoded),
+      withPlanIdentity(plan, encodeOffer(offer)),
     );
-    // Only a server that reads `extendedApplications` responds with 200.
-    if (status === 204 && encoded.applications.length < offer.applications.length)
-      return "it runs an earlier release, which serves only applications that have an IPv4 address; upgrade it";
     if (status === 200 || status === 204) return null;
     const { data } = apiErrorSchema.safeParse(body);
     return `HTTP ${status}: ${data?.error.what ?? "no reason given"}`;

@@ -221,11 +221,10 @@ export type ReplicationAction =
   | { readonly kind: "mark" }
   /**
    * Running primary: recreates dropped objects of Outlast and its ledger, and migrates those that an earlier release
-   * kept elsewhere. Nothing is migrated while this agent is `isOnlyUpgradedAgent` in knowing the new location.
+   * kept elsewhere.
    */
   | {
       readonly kind: "keep";
-      readonly isOnlyUpgradedAgent: boolean;
       /** A position that the store shows the primary to have had in this epoch. */
       readonly publishedPosition?: number;
     }

@@ -61,7 +61,7 @@ export function superviseFrontend(options: FrontendSupervisorOptions): FrontendS
   let report: SiteHealthReport | null = null;
   let failedStarts = 0;
 
-  // The record includes the PID, because an earlier release can start another front-end without updating it.
+  // The record includes the PID, because an agent can die between starting a front-end and recording it.
   const originFile = `${identityFile}.from`;
 
   async function adoptRunningProcess(): Promise<SupervisedProcess | null> {

@@ -91,7 +91,7 @@ export async function observeSite(
 
   let failedReports = 0;
 
-  /** An agent that is down, or of an earlier release, names no targets. */
+  /** An agent that is down names no targets. */
   const report = (results: ProbeReport["results"]): Promise<readonly ProbeTarget[]> =>
     withTimeout(REPORT_TIMEOUT_MS, signal, async (timeoutSignal) => {
       // The scheme changes when the workload is secured.

@@ -1,5 +1,7 @@
 // Sends requests to the agents' API, and turns their refusals into errors.
 import type { OperationRequestBody } from "../../core/api/operations.ts";
+import { agentStatusSchema } from "../../core/api/agent.ts";
+import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../core/api/oldest-release.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { type ExitCode, externalCode, OutlastError } from "../../core/outcome.ts";
@@ -90,7 +92,7 @@ const UNCONFIRMED_WRITE =
 /**
  * Sends a request that changes something. Returns null if it was certainly not sent, because the agent does not respond.
  * Once it may have arrived, only the agent's answer shows that nothing happened, so without one this throws
- * OUTCOME_UNKNOWN (exit 5), and the request must not go to another agent.
+ * OUTCOME_UNKNOWN (exit 5), and the request must not go to another agent. Throws AGENT_TOO_OLD (exit 4).
  */
 export async function sendChange(
   [site, baseUrl]: readonly [string, string],
@@ -98,7 +100,17 @@ export async function sendChange(
   request: AgentRequest,
   signal: AbortSignal,
 ): Promise<JsonResponse | null> {
-  if ((await callAgent(baseUrl, AGENT_ROUTES.live.path, signal)) === null) return null;
+  const probe = await callAgent(baseUrl, AGENT_ROUTES.status.path, signal);
+  if (probe === null) return null;
+  const status = agentStatusSchema.safeParse(probe.body).data;
+  if (status !== undefined && isAgentTooOld(status))
+    throw agentClientError(
+      "AGENT_TOO_OLD",
+      `the agent of ${site} ${TOO_OLD}; nothing was changed`,
+      `agent of ${site}`,
+      `${TOO_OLD_REMEDY}, or choose another agent with --via`,
+      4,
+    );
   const response = await callAgent(
     baseUrl,
     path,
@@ -140,11 +152,7 @@ export function agentRefusalError(
     : agentClientError(defaultCode, error, `agent of ${site}`, "see 'outlast status'", 4);
 }
 
-/** An earlier release lacks the route, or cannot choose the target of a switchover. */
-const isTooOld = ({ status, body }: JsonResponse): boolean =>
-  status === 404 || (body as { error?: string } | null)?.error === "a switchover names its target";
-
-/** Any agent can accept a request, so the next one is asked if one is down, has another token or is too old. Returns the answer's body, and throws like `sendChange`. */
+/** Any agent can accept a request, so the next one is asked if one is down, has another token or lacks the route, as 0.1.0 may. Returns the answer's body, and throws like `sendChange`. */
 export async function submitToAnyAgent(
   agents: readonly (readonly [string, string])[],
   path: string,
@@ -160,7 +168,7 @@ export async function submitToAnyAgent(
     if (response?.status === 202) return response.body;
     if (response === null) failureMessages.push(`${site} does not respond`);
     else if (response.status === 401) sitesRejectingToken.push(site);
-    else if (isTooOld(response)) outdatedSites.push(site);
+    else if (response.status === 404) outdatedSites.push(site);
     else throw agentRefusalError(site, response, refusalCode);
   }
   if (outdatedSites.length > 0)

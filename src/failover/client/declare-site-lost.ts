@@ -51,18 +51,7 @@ export async function requestStoreRebuild(
       "check that the agent is running, and run the command again",
       3,
     );
-  const { error, code } = (response.body ?? {}) as { error?: string; code?: string };
-  const lost = String(request.lost);
-  // This is how an earlier release with two sites refuses a list.
-  const rejectsList = response.status === 400 || error === `the other site is ${lost}, not ${lost}`;
-  if (rejectsList && Array.isArray(request.lost))
-    throw agentClientError(
-      "AGENT_TOO_OLD",
-      `the agent of ${site} is too old to force a recovery or to estimate its data loss`,
-      `agent of ${site}`,
-      "upgrade Outlast on the surviving sites, and restart their agents",
-      4,
-    );
+  const { code } = (response.body ?? {}) as { code?: string };
   if (response.status !== 202)
     throw agentRefusalError(site, response, code === "WORKFLOW_REFUSED" ? code : "STORE_NOT_FOUNDED");
   return storeRebuildResponseSchema.parse(response.body);

@@ -1,7 +1,9 @@
 // Queries all agents in parallel, each with a timeout. An agent that does not respond is reported as unknown, with the
 // reason.
 import type { z } from "zod";
-import { agentStatusSchema, agentSiteReportSchema } from "../../core/api/agent.ts";
+import { type AgentStatus, agentStatusSchema, agentSiteReportSchema } from "../../core/api/agent.ts";
+import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../core/api/oldest-release.ts";
+import { blockingProblem } from "../../core/failover/site-problem.ts";
 import type { Reading } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import { requestErrorMessage } from "../../platform/protocols/http/client.ts";
@@ -17,13 +19,20 @@ export interface SiteQueryOptions {
   readonly signal: AbortSignal;
 }
 
+const TOO_OLD_PROBLEM = blockingProblem("AGENT_TOO_OLD", `the agent ${TOO_OLD}`, TOO_OLD_REMEDY);
+
+const checkedStatusSchema = agentStatusSchema.transform(
+  (status): AgentStatus =>
+    isAgentTooOld(status) ? { ...status, problems: [TOO_OLD_PROBLEM, ...(status.problems ?? [])] } : status,
+);
+
 /** Throws OutlastError (ADDRESS_MISSING) before sending any request. */
 export function querySites(plan: Plan, options: SiteQueryOptions): Promise<SiteResponse[]> {
   const agents = plan.sites.map((site) => ({ site: site.name, baseUrl: agentUrl(site) }));
   return Promise.all(
     agents.map(async ({ site, baseUrl }) => {
       const [status, report] = await Promise.all([
-        queryAgent(site, `${baseUrl}${AGENT_ROUTES.status.path}`, agentStatusSchema, options),
+        queryAgent(site, `${baseUrl}${AGENT_ROUTES.status.path}`, checkedStatusSchema, options),
         queryAgent(site, `${baseUrl}${AGENT_ROUTES.ready.path}`, agentSiteReportSchema, options),
       ]);
       return { site, status, report };

@@ -48,7 +48,7 @@ async function explainSilence(site: Site, cause: unknown, signal: AbortSignal): 
   const response = await withClientIdentity(null, () => callAgent(agentUrl(site), TLS_STAGE_PATH, signal));
   if (response === null) return `the agent does not answer (${requestErrorMessage(cause)})`;
   return response.status === 404
-    ? "the agent is of an earlier release: upgrade Outlast there, and reload the agent"
+    ? "the agent runs release 0.1.0: upgrade Outlast there, and reload the agent"
     : `the agent has no join token, or another one: ${NEEDS_TOKEN}`;
 }
 

@@ -19,7 +19,7 @@ export function querySettings(
       if (response?.status === 200) return settingsResponseSchema.parse(response.body);
       if (response === null) return { site, error: "the agent does not respond" };
       const { error } = response.body as { error: string };
-      return { site, error: response.status === 404 ? "the agent is too old for this command" : error };
+      return { site, error };
     }),
   );
 }

@@ -52,10 +52,8 @@ export async function verifyNewPrimary(
       );
 }
 
-/** An agent of an earlier release has no probes, so its word that it serves is all there is. */
 const hasAdmittedProbe = ({ clientPath }: AgentStatus): boolean =>
-  clientPath === undefined ||
-  clientPath.ports.some(
+  (clientPath?.ports ?? []).some(
     ({ service, localAgeMs, reachedFrom }) =>
       service === "read-write" && (localAgeMs !== null || reachedFrom.length > 0),
   );

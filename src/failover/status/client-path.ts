@@ -47,7 +47,7 @@ export function unroutedSiteProblemsOf(
 interface SitePath
   extends Pick<ServedPort, "reachedFrom" | "blockedFrom" | "notAdmitted" | "isHandshakeOnly"> {
   readonly site: string;
-  /** False for an agent of an earlier release, and for one that does not respond. */
+  /** False if the agent has not sent its status. */
   readonly isProbed: boolean;
   readonly isLocallyReached: boolean;
 }

@@ -36,7 +36,7 @@ export function siteProblemsOf(responses: readonly SiteResponse[], site: string)
 
 export const isBlocking = ({ severity }: SiteProblem): boolean => severity === "blocking";
 
-/** The agent checks readiness, but has no recent result. Agents of earlier releases and witnesses check nothing. */
+/** The agent checks readiness, but has no recent result. A witness checks nothing. */
 export function isUnverified(status: AgentStatus | null): boolean {
   const readiness = status?.recovery?.readiness;
   return readiness !== undefined && !isReadinessVerified(readiness);

@@ -38,7 +38,7 @@ type AgentLossEstimate = NonNullable<NonNullable<AgentStatus["recovery"]>["loss"
 
 /**
  * Returns the estimate for a failover from the agent that has seen the most logs, which is the smallest. An unknown loss
- * that needs no approval comes first: its agent has seen a restarted primary, which an earlier release counts as no loss.
+ * that needs no approval comes first: its agent has seen a restarted primary, so an estimate of no loss is unreliable.
  */
 export function bestLossEstimate(responses: readonly SiteResponse[]): AgentLossEstimate | undefined {
   const rank = ({ ms, within }: AgentLossEstimate): number => ms ?? (within ? -1 : Number.MAX_VALUE);

@@ -1,6 +1,7 @@
 // Locates a plan's balancers and sends requests to their control API.
 import type { z } from "zod";
 import { apiErrorSchema } from "../../core/api/balancer.ts";
+import { TOO_OLD_REMEDY } from "../../core/api/oldest-release.ts";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { PORTS, type RoutingPlan } from "../../core/plan/plan.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
@@ -49,11 +50,12 @@ export function selectBalancers(plan: RoutingPlan, from: string | undefined): Ba
   );
 }
 
+/** A route is missing, or a response lacks a required field. Release 0.1.0 lacks only the route for `outlast secure`. */
+const UNSUPPORTED = "it runs a version of Outlast that is too old; upgrade it";
+
 /** Describes an error response. */
 const describeRefusal = ({ status, body }: JsonResponse): string =>
-  status === 404
-    ? "it runs an earlier release of Outlast, which lacks this feature"
-    : (apiErrorSchema.safeParse(body).data?.error.what ?? `HTTP ${status}`);
+  status === 404 ? UNSUPPORTED : (apiErrorSchema.safeParse(body).data?.error.what ?? `HTTP ${status}`);
 
 export type BalancerReply<T> = { readonly balancer: BalancerLocation } & (
   | { readonly kind: "answered"; readonly value: T }
@@ -93,7 +95,7 @@ export async function callBalancer<T>(
     const parsed = schema.safeParse(response.body);
     return parsed.success
       ? { balancer, kind: "answered", value: parsed.data }
-      : { balancer, kind: "failed", reason: "its response is not valid", response: null };
+      : { balancer, kind: "failed", reason: UNSUPPORTED, response: null };
   } catch (cause) {
     return {
       balancer,
@@ -115,12 +117,19 @@ export const callBalancers = <T>(
 export const describeFailures = (replies: readonly BalancerReply<unknown>[]): string[] =>
   replies.flatMap((reply) => (reply.kind === "failed" ? [`${reply.balancer.name}: ${reply.reason}`] : []));
 
-/** Builds BALANCER_SILENT (exit 3). */
-export const noBalancerError = (replies: readonly BalancerReply<unknown>[]): OutlastError =>
-  definiteError(
-    "BALANCER_SILENT",
-    3,
-    `no balancer responded: ${describeFailures(replies).join("; ")}`,
-    replies.map(({ balancer }) => new URL(componentUrl(balancer.address, balancer.port)).host).join(", "),
-    "run the command on a host that can reach these addresses ('outlast lab exec SITE -- …'), or start 'outlast balancer'",
-  );
+/** Builds BALANCER_SILENT (exit 3), or BALANCER_TOO_OLD (exit 4). */
+export function noBalancerError(replies: readonly BalancerReply<unknown>[]): OutlastError {
+  const failures = describeFailures(replies).join("; ");
+  const hosts = replies
+    .map(({ balancer }) => new URL(componentUrl(balancer.address, balancer.port)).host)
+    .join(", ");
+  return replies.some((reply) => reply.kind === "failed" && reply.reason === UNSUPPORTED)
+    ? definiteError("BALANCER_TOO_OLD", 4, failures, hosts, TOO_OLD_REMEDY)
+    : definiteError(
+        "BALANCER_SILENT",
+        3,
+        `no balancer responded: ${failures}`,
+        hosts,
+        "run the command on a host that can reach these addresses ('outlast lab exec SITE -- …'), or start 'outlast balancer'",
+      );
+}

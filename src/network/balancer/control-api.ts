@@ -135,7 +135,7 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
       const parsed = offerSchema.safeParse(request.body);
       if (!parsed.success)
         return refuseBody(reply, "BAD_OFFER", parsed.error, "send a complete list of applications");
-      // Earlier releases ignore `extendedApplications` and respond with 204, which lets the sender tell them apart.
+      // An operator of release 0.1.0 takes 204 to mean that `extendedApplications` was ignored.
       return names.onOffer(decodeOffer(parsed.data))
         ? reply.code(parsed.data.extendedApplications === undefined ? 204 : 200).send()
         : refuse(

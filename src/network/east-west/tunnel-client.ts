@@ -11,6 +11,7 @@ import {
   type TunnelStatus,
   tunnelStatusSchema,
 } from "../../core/api/tunnel.ts";
+import { TOO_OLD } from "../../core/api/oldest-release.ts";
 import { done, externalCode, type Outcome } from "../../core/outcome.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
@@ -78,6 +79,7 @@ async function call<T>(
   const body = parseJsonOrNull(response.text);
   const value = schema.safeParse(body);
   if (response.status === 200 && value.success) return done(value.data);
+  if (response.status === 200) return unavailable(`sent an incomplete response: it probably ${TOO_OLD}`);
   const problem = tunnelProblemSchema.safeParse(body);
   if (!problem.success) return unavailable(`sent an unexpected response (HTTP ${response.status})`);
   const definite = response.status < 500;

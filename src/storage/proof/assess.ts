@@ -43,7 +43,7 @@ export interface ProofStatus {
 }
 
 const NAMED_MAX = 3;
-/** The operator recognises this cause in the output of pods, including those of earlier releases. */
+/** The operator recognises this cause in the output of pods, including those of release 0.1.0. */
 export const NO_TESTS = "no test has been recorded, and none is scheduled";
 
 /** PostgreSQL's major version is one number. The other engines' is two. */

@@ -32,13 +32,7 @@ import {
   type PrimaryQuorum,
   type SiteRedundancy,
 } from "../../failover/status/fault-tolerance.ts";
-import {
-  canTakeOver,
-  isBlocking,
-  isUnverified,
-  NOT_VERIFIED,
-  siteProblemsOf,
-} from "../../failover/status/readiness.ts";
+import { isBlocking, isUnverified, NOT_VERIFIED, siteProblemsOf } from "../../failover/status/readiness.ts";
 import { agentStatusOf, siteReportOf, type SiteResponse } from "../../failover/status/site-response.ts";
 import { certaintyOf, type Certainty, type WorkloadPhase } from "../../failover/status/workload-status.ts";
 import { type FailoverFacts, rpoOfPrimary } from "./failover-rpo.ts";
@@ -333,19 +327,10 @@ function peerReady({
   // This check comes last, so that its reason implies that a failover would otherwise work.
   const mismatch = describeEnforcementMismatch(plan, responses);
   if (mismatch !== null) return conditionVerdict("no", "PlansDiffer", mismatch);
-  const verified = readySites.filter((site) => canTakeOver(responses, site, "yes") === "yes");
-  const oldAgentSites = readySites.filter((site) => !verified.includes(site));
   return conditionVerdict(
     "yes",
     isAutomatic ? "StandbyReady" : "StandbyReadyForAPerson",
-    [
-      ...(verified.length === 0
-        ? []
-        : [`${listSites(verified)} can be promoted${isAutomatic ? "" : " by a manual failover"}`]),
-      ...(oldAgentSites.length === 0
-        ? []
-        : [`${listSites(oldAgentSites)}: up to date, but the agent is too old to verify readiness`]),
-    ].join("; "),
+    `${listSites(readySites)} can be promoted${isAutomatic ? "" : " by a manual failover"}`,
     youngestAge(readySites.map((site) => heldForMs(responses, primary, STREAMING_FACT_PREFIX + site))),
   );
 }

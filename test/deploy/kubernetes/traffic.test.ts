@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fetchDnsAnswers, sendOffer } from "../../../src/deploy/kubernetes/dns-server-client.ts";
-import { PORTS } from "../../../src/core/plan/plan.ts";
 import { siteAddress } from "../../../src/core/plan/site-address.ts";
 import type { ApplicationOffer } from "../../../src/core/routing/application-offer.ts";
 import { kubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
@@ -114,15 +113,6 @@ test("a restarted DNS server still has an application's host name", async () => 
   const names = await fetchDnsAnswers(trafficPlan, "frankfurt", signal);
   const [region] = (typeof names === "string" ? assert.fail(names) : names).at(-1)?.regions ?? [];
   assert.deepEqual([region?.addresses, region?.targets], [[], ["lb.example.net"]]);
-});
-
-test("a DNS server of an earlier release is reported if it cannot serve an application", async () => {
-  await using earlier = createServer((_, response) => response.writeHead(204).end());
-  await once(earlier.listen(PORTS.balancer, siteAddress(trafficPlan, "frankfurt")), "listening");
-  const send = (...addresses: readonly string[]) =>
-    sendOffer(trafficPlan, "frankfurt", offerOf(...addresses), AbortSignal.timeout(10_000));
-  assert.equal(await send("192.0.2.80", "2001:db8::80"), null);
-  assert.match((await send("lb.example.net")) ?? "", /earlier release/);
 });
 
 test("an operator that lacks a read permission withdraws nothing, and names the permission", async () => {

@@ -105,7 +105,7 @@ describe("exact MariaDB replicas", () => {
     const expected = await contentsOf(socketOf(primary));
     assert.notDeepEqual(await contentsOf(socketOf(replica)), expected);
     await cluster.until("the privileges are corrected", WITHIN_MS, async () => {
-      const { what } = expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+      const { what } = expectDone(await primary.perform({ kind: "keep" }));
       return /routine privileges/.test(what) ? true : null;
     });
     const grants = (lines: readonly string[]) => lines.filter((line) => line.startsWith("GRANT"));
@@ -121,7 +121,7 @@ describe("exact MariaDB replicas", () => {
     const { name } = replica.spec;
     await sql(primary, "SET sql_log_bin = 0", `ALTER USER 'replica-${name}'@'127.0.0.1' ACCOUNT LOCK`);
     try {
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+      expectDone(await primary.perform({ kind: "keep" }));
       expectDone(await replica.perform({ kind: "follow", source: null }));
       assert.match(
         expectDone(await replica.perform({ kind: "follow", source: primary.spec })).what,

@@ -198,17 +198,10 @@ describe("a MariaDB primary with one standby", () => {
     await seen((value) => value.term === term);
     assert.equal((await client.write("after", "1", within(5_000))).kind, "done");
     await sql("DROP DATABASE ledger");
-    assert.match(
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
-      /nothing/,
-    );
+    assert.match(expectDone(await primary.perform({ kind: "keep" })).what, /nothing/);
     await sql("CREATE DATABASE ledger");
     await until("its tables are made again", 20_000, async () =>
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what.includes(
-        "recreated",
-      )
-        ? true
-        : null,
+      expectDone(await primary.perform({ kind: "keep" })).what.includes("recreated") ? true : null,
     );
     expectDone(await client.write("after", "2", within(5_000)));
     const reading = await until("the standby has it all", 10_000, async () => {

@@ -156,13 +156,10 @@ describe("user databases in MariaDB", () => {
       "CREATE TABLE shop.cart (a INT) ENGINE=MEMORY",
     );
     assert.match(
-      expectDone(await first.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
+      expectDone(await first.perform({ kind: "keep" })).what,
       /recreated .*accounts: replica-site2/,
     );
-    assert.match(
-      expectDone(await first.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
-      /nothing/,
-    );
+    assert.match(expectDone(await first.perform({ kind: "keep" })).what, /nothing/);
     const seen = await waitUntilResponding(first);
     assert.deepEqual(seen.leavesBehind, [
       "possibly some rows of the non-transactional table shop.cart (MEMORY)",
@@ -243,14 +240,14 @@ describe("user databases in MariaDB", () => {
       "XA END 'order 77'",
       "XA PREPARE 'order 77'",
     );
-    expectDone(await first.perform({ kind: "keep", isOnlyUpgradedAgent: false })); // as its agent does every few seconds
+    expectDone(await first.perform({ kind: "keep" })); // as its agent does every few seconds
     const { flushed = 0 } = (await waitUntilResponding(first)).replication ?? {};
     await until("the standby has it all", 10_000, async () =>
       ((await waitUntilResponding(second)).replication?.replayed ?? 0) >= flushed ? true : null,
     );
     await first.stop();
     await promoteAndWait(second, { count: 0, members: [] });
-    expectDone(await second.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+    expectDone(await second.perform({ kind: "keep" }));
     await ofSecond(
       "SELECT COUNT(*) AS n FROM shop.ticks WHERE at_second > 0",
       (row) => Number(row?.["n"]) > 1,
@@ -298,7 +295,7 @@ describe("user databases in MariaDB", () => {
   }
   const tableProblems = (count: number) =>
     until(`${count} tables are reported`, 60_000, async () => {
-      await second.perform({ kind: "keep", isOnlyUpgradedAgent: false });
+      await second.perform({ kind: "keep" });
       const { problems = [] } = await waitUntilResponding(second);
       const found = problems.filter(({ severity }) => severity === "blocking").map(({ cause }) => cause);
       return found.length === count ? found.join("\n") : null;

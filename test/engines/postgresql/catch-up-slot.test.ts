@@ -105,7 +105,7 @@ test("the primary drops the slot when it retains more than the disk has free", a
   await standby.stop();
   expectDone(await standby.perform({ kind: "reseed", source: primary.spec }));
   await writeSegments();
-  expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+  expectDone(await primary.perform({ kind: "keep" }));
   assert.equal((await slots()).length, 1);
   const dropped = await dropLargeCatchUpSlots({ sql: query }, 1_000_000, AbortSignal.timeout(30_000));
   assert.match(expectDone(dropped) ?? "", /^dropped outlast_catch_up_\d+_site1,/);

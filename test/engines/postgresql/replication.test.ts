@@ -217,13 +217,10 @@ describe("a PostgreSQL primary with one standby", () => {
     assert.deepEqual([after.term, after.role, after.quorum], [term, "leader", true]);
     assert.deepEqual(after.missing, ["database ledger"]);
     assert.match(expectDone(await primary.perform({ kind: "mark" })).what, /database does not exist: ledger/);
-    assert.match(
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
-      /nothing is missing/,
-    );
+    assert.match(expectDone(await primary.perform({ kind: "keep" })).what, /nothing is missing/);
     await sql("CREATE DATABASE ledger");
     const made = await until("its tables are made again", 20_000, async () => {
-      const { what } = expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+      const { what } = expectDone(await primary.perform({ kind: "keep" }));
       return what.includes("recreated") ? what : null;
     });
     assert.match(made, /ledger tables/);
@@ -235,10 +232,7 @@ describe("a PostgreSQL primary with one standby", () => {
     expectDone(
       await visitor.query({ name: null, text: "SELECT count(*) FROM ledger.entries" }, within(5_000)),
     );
-    assert.match(
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
-      /nothing is missing/,
-    );
+    assert.match(expectDone(await primary.perform({ kind: "keep" })).what, /nothing is missing/);
   });
 
   test("Outlast's database cannot be dropped by mistake; if it is removed on purpose, it is reported and recreated", async () => {
@@ -256,7 +250,7 @@ describe("a PostgreSQL primary with one standby", () => {
     assert.equal(where?.["name"], "outlast");
   });
 
-  test("the first release's epoch table is read, and migrated once every agent knows the new location", async () => {
+  test("the first release's epoch table is read, extended and migrated", async () => {
     const { term } = await seen(() => true);
     await using elsewhere = startDatabasePool(primary.spec, "ledger");
     const queryElsewhere = async (text: string) =>
@@ -275,14 +269,7 @@ describe("a PostgreSQL primary with one standby", () => {
     expectDone(await primary.perform({ kind: "record-epoch", epoch: term + 1 }));
     const [row] = await queryElsewhere("SELECT max(epoch)::int AS epoch FROM outlast.epochs");
     assert.equal(row?.["epoch"], term + 1);
-    assert.match(
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: true })).what,
-      /nothing/,
-    );
-    assert.match(
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false })).what,
-      /moved the epoch history/,
-    );
+    assert.match(expectDone(await primary.perform({ kind: "keep" })).what, /moved the epoch history/);
     await everywhere("the same from the new place", (value) => value.term === term + 1);
     const epochs = await seen(() => true);
     assert.equal(epochs.replication?.epochs.length, 2);

@@ -35,31 +35,30 @@ async function runNextAgent(): Promise<number> {
   return Number(line);
 }
 
-test("a front-end from the first release is replaced; later ones are adopted until their plan or binary changes", async () => {
+test("a front-end without a record is replaced; others are adopted until their plan or binary changes", async () => {
   await writeFile(plan, "one");
-  // The earlier release did not record what it had started the front-end with.
-  const released = await startSupervisedProcess({
+  const unrecorded = await startSupervisedProcess({
     argv,
     env: {},
     identityFile,
     stdio: ["ignore", "inherit", "inherit"],
   });
   const first = await runNextAgent();
-  assert.notEqual(first, released.pid);
-  await released.exited;
+  assert.notEqual(first, unrecorded.pid);
+  await unrecorded.exited;
   assert.equal(await runNextAgent(), first);
   await writeFile(plan, "two");
   assert.notEqual(await runNextAgent(), first);
 });
 
-test("a front-end that an earlier release started after a downgrade is replaced at the next upgrade", async () => {
+test("a front-end is replaced if the record is that of its predecessor", async () => {
   await runNextAgent();
   await (await adoptSupervisedProcess(identityFile, clock))?.stop(100);
-  const released = await startSupervisedProcess({
+  const unrecorded = await startSupervisedProcess({
     argv: ["sleep", "60"],
     env: {},
     identityFile,
     stdio: ["ignore", "inherit", "inherit"],
   });
-  assert.notEqual(await runNextAgent(), released.pid);
+  assert.notEqual(await runNextAgent(), unrecorded.pid);
 });

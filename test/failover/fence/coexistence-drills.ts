@@ -1,4 +1,4 @@
-// Drills of the fence beside other software's kernel settings, and beside what an earlier release left in the kernel.
+// Drills of the fence beside other software's kernel settings.
 import { AWS_VPC_CNI_MARKS, CILIUM_ROUTING, moveLocalRule } from "./network-plugins.ts";
 import {
   eventually,
@@ -62,22 +62,6 @@ const afterPlugin =
     return { held: serves && closed && after === before, serves, closed, before, after };
   };
 
-/** What release 0.1.0 leaves: routing at priorities 100 to 103, and connections with whole marks. */
-const EARLIER_RELEASE = `ip -batch - <<END
-rule add priority 100 to ${ENGINE.ip} fwmark 0x6f75 lookup local protocol kernel
-rule add priority 101 to ${ENGINE.ip} iif lo lookup local protocol kernel
-rule add priority 102 to ${ENGINE.ip} blackhole protocol kernel
-rule del priority 1
-rule del priority 2
-rule del priority 3
-END
-nft 'flush chain inet outlast_fence_rig arriving
-add rule inet outlast_fence_rig arriving ip daddr ${SITE.ip} meta mark set 0x6f75
-add rule inet outlast_fence_rig arriving tcp dport ${ports.replication} ct mark set 0x70000000
-add rule inet outlast_fence_rig arriving tcp dport ${ports.readWrite} ct mark set EPOCH
-flush chain inet outlast_fence_rig to_engine
-flush chain inet outlast_fence_rig from_engine'`;
-
 export const COEXISTENCE_DRILLS: Readonly<Record<string, FenceDrill>> = {
   /** Clients are served and fenced as usual, and the plugin still finds its bit on connections and packets. */
   "AWS VPC CNI marks": async (stage) => {
@@ -118,24 +102,6 @@ add rule inet aws late ct mark & 0x100 == 0x100 meta mark & 0x100 == 0x100 tcp d
     const after = await removeWithPlugin(stage, 100);
     const locals = [...after.matchAll(/^(\d+):\s+from all lookup local/gm)].map(([, at]) => at).join();
     return { held: serves && closed && locals === "100,100", serves, closed, locals };
-  },
-
-  /** Replication continues. A client of the earlier release is reset, even in the same epoch. */
-  upgrade: async (stage) => {
-    const { agent, client, peer, epoch } = stage;
-    const rules = await shell(stage, RULES);
-    await agent.ask({ act: "exit" });
-    await shell(stage, EARLIER_RELEASE.replace("EPOCH", String(epoch)));
-    const before =
-      (await works(client, "earlier", ports.readWrite)) && (await works(peer, "earlier", ports.replication));
-    await agent.ask({ act: "install", plant: "" });
-    await openFence(stage);
-    const { answered: replicates } = await peer.ask(request("earlier"));
-    const { error } = await client.ask(request("earlier"));
-    const serves = await servesEverybody(stage, "upgraded");
-    const replaced = (await shell(stage, RULES)) === rules;
-    const held = before && replicates === true && error === "ECONNRESET" && serves && replaced;
-    return { held, before, replicates, error, serves, replaced };
   },
 
   /** As `CONNMARK --restore-mark` does, in a chain that runs after the fence's own at that priority. */

@@ -164,6 +164,8 @@ test("every problem of a balancer arrives at every output", () => {
       routeFrom: "",
       health: [],
       rows: [],
+      settings: {},
+      drains: { saved: true, sites: [] },
       planes: [{ plane: "kernel", state: "", serial: null, problem: found }],
     });
     assert.deepEqual(statusMetrics(plan, own), problemSamples("balancer", [problem]));

@@ -21,7 +21,7 @@ import {
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
 import { until } from "../../support/until.ts";
-import { siteResponse, EXAMPLE_SITES } from "../status/example-responses.ts";
+import { sentStatusOf, siteResponse, EXAMPLE_SITES } from "../status/example-responses.ts";
 import { launchBrowser } from "../../support/browser.ts";
 import { NET } from "../../support/loopback.ts";
 import { AGENT_ROUTES } from "../../../src/core/api/agent-routes.ts";
@@ -56,9 +56,9 @@ function answerOf(name: (typeof EXAMPLE_SITES)[number], path: string | undefined
   });
   if (name === "paris") agents.polls += 1;
   const readiness = { ageMs: 100, problems: name === "london" ? agents.problems : [] };
-  const { status, report } = siteResponse(name, { readiness, ...(name === "paris" ? { lags } : {}) });
-  const reading = path === AGENT_ROUTES.status.path ? status : report;
-  return reading.kind === "known" ? reading.value : null;
+  const answer = siteResponse(name, { readiness, ...(name === "paris" ? { lags } : {}) });
+  if (path === AGENT_ROUTES.status.path) return sentStatusOf(answer);
+  return answer.report.kind === "known" ? answer.report.value : null;
 }
 
 const stack = new AsyncDisposableStack();

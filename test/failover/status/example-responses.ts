@@ -110,6 +110,7 @@ export function siteResponse(name: SiteName, change: Partial<Recovery> = {}, hel
     leaseLifeMs: 1_000,
     fenceOpenFor: serves ? 7 : null,
     fenceLeavesOpen: [],
+    readiness: { ageMs: 0, problems: [] },
     role: serves ? "primary" : "standby",
     sealedEpoch: 7,
     logEpoch: 7,
@@ -170,4 +171,19 @@ export function etcdSiteResponse(
   };
   const able = quorum && role !== "learner";
   return known(status, able, able ? "front-end: accepting writes" : "database: no leader, so no quorum", 4);
+}
+
+/** Returns what an agent sends for the response, with the probes of its client port. Without those it is too old. */
+export function sentStatusOf({ status }: SiteResponse): AgentStatus {
+  if (status.kind === "unknown") throw new RangeError("a silent agent sends no status");
+  const port = {
+    service: "read-write" as const,
+    port: 5432,
+    localAgeMs: 0,
+    isHandshakeOnly: false,
+    reachedFrom: [],
+    blockedFrom: [],
+    notAdmitted: [],
+  };
+  return { ...status.value, clientPath: { ports: [port], problems: [] } };
 }

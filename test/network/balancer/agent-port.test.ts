@@ -37,7 +37,7 @@ const plan = planWithGateway(`127.${NET}.101.1`);
 /** As seen from a host that cannot connect to the gateway. */
 const withoutGateway = planWithGateway(`127.${NET}.102.1`);
 
-/** An agent of an earlier release, which takes no reports. Its port is open all the same. */
+/** An agent that takes no reports. Its port is open all the same. */
 async function startAgent(site: string) {
   const server = createServer((_request, response) =>
     response.writeHead(404, { connection: "close" }).end("{}"),

@@ -121,6 +121,8 @@ const repliesWith = (result: Omit<PeerDnsStatus, "site"> | null) =>
         routeFrom: "",
         health: [],
         rows: [],
+        settings: {},
+        drains: { saved: true, sites: [] },
         planes: [],
         ...(balancer.name === "paris" || result === null ? {} : { peerDns: [{ site: "paris", ...result }] }),
       }),
@@ -129,7 +131,7 @@ const repliesWith = (result: Omit<PeerDnsStatus, "site"> | null) =>
 const portCodes = (problems: readonly { readonly code: string }[]): string[] =>
   problems.map(({ code }) => code).filter((code) => code.startsWith("DNS_PORT_"));
 
-test("a port that no peer has tested yet is unknown, unless the peers run an earlier release", () => {
+test("a port that no peer has tested yet is unknown, unless no peer probes", () => {
   const codesOf = (result: Parameters<typeof repliesWith>[0]) =>
     portCodes(
       assessBalancers(

@@ -195,7 +195,7 @@ test("of two requests made on either side of a partition, the later one holds ev
   );
 });
 
-test("a balancer of an earlier release makes a drain fail its check", async () => {
+test("a balancer older than 0.1.0 leaves a drain unconfirmed, and takes no request", async () => {
   await using rig = await startDrainRig();
   const { drains: _, ...status } = await fetchBalancerStatus(selectBalancers(rig.plan, "london"));
   await rig.stop("london");
@@ -206,7 +206,7 @@ test("a balancer of an earlier release makes a drain fail its check", async () =
       .end(JSON.stringify(isKnown ? status : {}));
   });
   await new Promise<void>((resolve) => earlier.listen(PORTS.balancer, SITE_ADDRESSES.london, resolve));
-  assert.match(await order(rig, "drain", "paris"), /^1 DRAIN_UNCONFIRMED .*\(at london\)$/);
+  assert.match(await order(rig, "drain", "paris"), /^5 DRAIN_UNCONFIRMED .*\(at london\)$/);
   for (const site of ["paris", "frankfurt"]) await rig.stop(site);
   assert.match(await order(rig, "drain", "paris"), /^4 BALANCER_TOO_OLD/);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TunnelLinkStatus, TunnelPath, TunnelStatus } from "../../../src/core/api/tunnel.ts";
 import { done, orThrow, type Outcome } from "../../../src/core/outcome.ts";
-import { areLinked } from "../../../src/network/east-west/member.ts";
+import { areLinked, canonicalEndpoint } from "../../../src/network/east-west/member.ts";
 import { assessEastWest } from "../../../src/network/east-west/plan/assess.ts";
 import { formatEastWestStatus } from "../../../src/network/east-west/plan/format.ts";
 import {
@@ -55,6 +55,8 @@ function report(
     keyCreatedAt: "2026-01-01T00:00:00.000Z",
     incarnation: "1",
     mtu: plan.eastWest.mtu,
+    configuredEndpoint: canonicalEndpoint(self),
+    rotateKeysEveryMs: plan.eastWest.rotateKeysEveryMs,
     problem: null,
     links: planMembers(plan)
       .filter((peer) => areLinked(self, peer))
@@ -62,6 +64,7 @@ function report(
         peer,
         address,
         endpoint: null,
+        configuredEndpoint: canonicalEndpoint(planMember(plan, peer)),
         lastHandshakeAt: null,
         receivedBytes: 0,
         sentBytes: 0,

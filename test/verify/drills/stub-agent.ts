@@ -9,19 +9,24 @@ import { loadPlan } from "../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { startLog } from "../../../src/platform/runtime/log.ts";
 import { interruptSignal } from "../../../src/platform/runtime/process.ts";
-import { siteResponse as answerOf, type EXAMPLE_SITES } from "../../failover/status/example-responses.ts";
+import {
+  sentStatusOf,
+  siteResponse as answerOf,
+  type EXAMPLE_SITES,
+} from "../../failover/status/example-responses.ts";
 
 const [file = "", site = "", dataDirectory = "", certificates = ""] = process.argv.slice(2);
 const plan = await loadPlan(file);
 await loadTlsIdentity(plan, { certificates }, { site }, clock);
-const { status, report } = answerOf(site as (typeof EXAMPLE_SITES)[number]);
-if (status.kind === "unknown" || report.kind === "unknown") throw new RangeError("it answers nothing");
+const answer = answerOf(site as (typeof EXAMPLE_SITES)[number]);
+const { report } = answer;
+if (report.kind === "unknown") throw new RangeError("it answers nothing");
 const signal = interruptSignal();
 const log = startLog("agent", site);
 const drills = await wireSiteDrills({ plan, site, dataDirectory, tokenFile: null, log }, signal);
 await using _server = await startAgentServer(requireAddress(siteOf(plan, site).address, site), {
   site,
-  status: () => status.value,
+  status: () => sentStatusOf(answer),
   report: () => report.value,
   peerRestarted: async () => null,
   drills,

@@ -81,7 +81,7 @@ interface OpenOptions extends ZfsOption {
   readonly targetTime?: string;
 }
 
-/** A date without a time means midnight UTC, as it did in earlier releases. Snapshots are named in UTC, too. */
+/** A date without a time means midnight UTC. Snapshots are named in UTC, too. */
 const snapshotTimeFrom = (text: string): string =>
   parseTimeOption(/^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00:00Z` : text);
 

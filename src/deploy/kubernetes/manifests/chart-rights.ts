@@ -123,7 +123,7 @@ const GATEWAYS_CHECK = `{{- if and (not (has "*" $rights.watch)) (.Capabilities.
 /**
  * Helm renders every template before it changes anything, so a failure here leaves the release as it was. A plan counts
  * if an operator has reported on it and has rights in its namespace, so that a team cannot block an upgrade with a new
- * plan. Earlier charts bound the ClusterRole outlast-operator, which had the rights of every feature in all namespaces.
+ * plan. Only charts older than 0.1.0 have the ClusterRoleBinding outlast-operator.
  */
 export const upgradeCheckTemplate =
   (): string => `${GENERATED_HEAD}{{- if and ${valueOrDefault("checkExistingPlans")} (.Capabilities.APIVersions.Has ${PLAN_API}) }}
@@ -131,15 +131,13 @@ export const upgradeCheckTemplate =
 {{- fail "This cluster may have plans, but the chart cannot read them, as under Argo CD or a client-side dry run. Set namespaces and hostNetwork to cover the existing plans, and then set checkExistingPlans=false" }}
 {{- end }}
 {{- if not (.Capabilities.APIVersions.Has "${CRD_GROUP}/v1alpha1/FailoverRequest") }}
-{{- fail "Nothing was changed, because the cluster has the CRDs of an earlier release, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
+{{- fail "Nothing was changed, because the cluster has CRDs older than 0.1.0, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
 {{- end }}
 {{- $rights := ${RIGHTS} }}
 {{- $before := splitList "," (dig "metadata" "annotations" "${FEATURES_ANNOTATION}" "" (lookup ${RBAC} "ClusterRole" "" ${PLANS_ROLE})) }}
 {{- $wasEverywhere := lookup ${RBAC} "ClusterRoleBinding" "" ${PLANS_ROLE} }}
 {{- if lookup ${RBAC} "ClusterRoleBinding" "" "${FIELD_MANAGER}" }}
-{{- $wasEverywhere = true }}
-{{- $before = list "hostNetwork" "restores" "externalDns" }}
-{{- if lookup ${RBAC} "ClusterRole" "" ${SITES_ROLE} }}{{ $before = append $before "siteNamespace" }}{{ end }}
+{{- fail "Nothing was changed, because the installed chart is older than 0.1.0: upgrade to 0.1.0 first. If the ClusterRoleBinding ${FIELD_MANAGER} is only a leftover, delete it" }}
 {{- end }}
 {{- $losses := list }}{{ $remedies := list }}{{ $missing := list }}
 {{- range $plan := (lookup ${PLAN_API} "RecoveryPlan" "" "").items }}

@@ -1,7 +1,4 @@
 // Builds the operator's roles and their bindings from the rules in rbac.ts. Pure.
-//
-// No role is called outlast-operator, as in earlier releases. `kubectl apply` therefore leaves that one in place, and an
-// upgrade of the plain manifests takes no right from a running plan.
 import { FIELD_MANAGER, OPERATOR_LABELS } from "../kubernetes-object.ts";
 import {
   COMMON_RBAC_RULES,

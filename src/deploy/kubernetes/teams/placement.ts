@@ -2,7 +2,7 @@
 //
 // A site in pod networking needs NET_ADMIN, which the Pod Security levels "baseline" and "restricted" forbid. Its
 // objects are therefore in a namespace that only the operator may change. A site on the host network stays in the plan's
-// namespace, where earlier releases put it.
+// namespace, where release 0.1.0 puts it.
 import { createHash } from "node:crypto";
 import { FIELD_MANAGER, type KubernetesObject, OPERATOR_LABELS } from "../kubernetes-object.ts";
 

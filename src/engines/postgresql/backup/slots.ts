@@ -54,11 +54,7 @@ export async function lockArchiving(source: PostgresqlBackupSource): Promise<Asy
   await source.query(
     `select set_config(name, '${ARCHIVER_LOCK_WAIT_MS}', false) from pg_settings where name = 'idle_session_timeout'`,
   );
-  // The archiver of an earlier release streams from the slot itself.
-  const users = await source.query(
-    `select from pg_replication_slots where slot_name = '${ARCHIVER_SLOT}' and active`,
-  );
-  return users.length > 0 ? null : slotReleaser(source, ARCHIVER_LOCK_SLOT);
+  return slotReleaser(source, ARCHIVER_LOCK_SLOT);
 }
 
 const USABLE = `slot_name = '${ARCHIVER_SLOT}' and restart_lsn is not null and wal_status is distinct from 'lost'`;

@@ -102,7 +102,7 @@ export function attachReplicatedPostgresql(
       case "record-epoch":
         return await recordPostgresqlEpoch(running, member, action.epoch, signal);
       case "keep":
-        return await maintenance.perform(action.isOnlyUpgradedAgent, signal);
+        return await maintenance.perform(signal);
       case "mark":
         return await advanceDivergenceSlots(running, member, signal);
       case "checkpoint": {

@@ -85,7 +85,7 @@ async function repairUnloggedSequences(
   }
 }
 
-/** Records the epoch in the first release's table, which is all that its agents read. */
+/** Records the epoch in the first release's table, which the ledger reads until it has been migrated. */
 const tableStatement = (epoch: number, timeline: number, begins: number): string =>
   `SET LOCAL synchronous_commit = local;
 INSERT INTO outlast.epochs (epoch, timeline, begins, serves) VALUES (${epoch}, ${timeline}, ${begins}, ${timeline})
@@ -127,8 +127,7 @@ const IS_EMPTY = `SELECT NOT EXISTS (SELECT FROM pg_class WHERE relnamespace NOT
 const SETTINGS_EVERY_MS = 10_000;
 
 export interface PrimaryMaintenance {
-  /** If `isOnlyUpgradedAgent`, agents of the first release may still read this cluster, so nothing is migrated. */
-  perform(isOnlyUpgradedAgent: boolean, signal: AbortSignal): Promise<Outcome<ActionProof>>;
+  perform(signal: AbortSignal): Promise<Outcome<ActionProof>>;
 }
 
 export function startPrimaryMaintenance(
@@ -170,7 +169,7 @@ export function startPrimaryMaintenance(
   }
 
   return {
-    async perform(isOnlyUpgradedAgent, signal) {
+    async perform(signal) {
       const seen = await running.quickStatus(signal);
       if (seen.kind !== "done") return seen;
       const { inRecovery, epochsLocation, timeline, flushed } = seen.value;
@@ -183,7 +182,7 @@ export function startPrimaryMaintenance(
       const role = await repairAgentRole(running, member, signal);
       if (role.kind !== "done") return role;
       const migrated =
-        epochsLocation === "table" && !isOnlyUpgradedAgent && seen.value.epochs.length > 0
+        epochsLocation === "table" && seen.value.epochs.length > 0
           ? await migrateEpochs(seen.value, signal)
           : done(null);
       if (migrated.kind !== "done") return migrated;

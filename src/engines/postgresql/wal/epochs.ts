@@ -6,8 +6,8 @@
 //   epoch 7 timeline 4; cluster 7381…; Outlast's agent needs this; 1/1/0/1 7/4/83886080/4
 //                                                                  └ epoch/timeline/begins/serves
 //
-// Data from the first release uses the table outlast.epochs in the database ledger, until every agent knows the new
-// location (src/engines/postgresql/replication/primary-maintenance.ts).
+// Data from the first release uses the table outlast.epochs in the database ledger, until a serving primary migrates it
+// (src/engines/postgresql/replication/primary-maintenance.ts).
 import type { ReplicationView } from "../../contracts/engine.ts";
 import { OUTLAST_DATABASE } from "../layout.ts";
 

@@ -64,7 +64,7 @@ export function forcedRecoveryEntries(seed: ForcedRecoverySeed): SeedEntry[] {
     },
     { ...recovery, lost: recovery.lost.join(", ") },
   );
-  // A generation that this site has missed gets a key too, because older agents are shut out by it (../store/access.ts).
+  // A generation that this site has missed gets a key too, because agents of older generations are shut out by it (../store/access.ts).
   const recoveryEntries = Array.from({ length: recovery.generation - 1 }, (_, index) => ({
     key: forcedRecoveryKey(index + 2),
     value: JSON.stringify(index + 2 === recovery.generation ? recovery : null),

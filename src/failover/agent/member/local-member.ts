@@ -91,7 +91,7 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     state: decisions.state,
     onDone: poller.pollNow,
   });
-  const maintenance = startEngineMaintenance({ ...options, peers });
+  const maintenance = startEngineMaintenance(options);
   const { members } = plan;
   const limitSync = startLimitSync({
     ...options,

@@ -1,8 +1,7 @@
 // Maintains Outlast's and the ledger's objects in a serving primary's databases. A user may have dropped them, or an
-// earlier release may have kept them elsewhere. The old location is maintained until every agent supports the new one.
+// earlier release may have kept them elsewhere.
 // This also advances the marker from which divergent writes are extracted after a failover, and removes what a
 // standby has left from an earlier role.
-import { ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { ActionProof, ReplicationAction } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -12,7 +11,6 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { publishedPositionOf } from "../../state-machine/reverted.ts";
 import type { DataMember } from "./data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
-import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 import { servedEpoch } from "./commit-probe.ts";
 
@@ -20,8 +18,6 @@ export interface EngineMaintenanceOptions {
   readonly member: DataMember;
   readonly metadataFile: Pick<AgentMetadataFile, "current">;
   readonly decisions: DecisionLoop;
-  /** All other data sites. */
-  readonly peers: readonly { readonly name: string; readonly address: string }[];
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -41,9 +37,8 @@ const FAILURES_BEFORE_WARNING = 3;
 const LEFTOVERS = "leftovers";
 
 export function startEngineMaintenance(options: EngineMaintenanceOptions): EngineMaintenance {
-  const { member, metadataFile, decisions, peers, clock, log, signal } = options;
+  const { member, metadataFile, decisions, clock, log, signal } = options;
   const failures = new Map<string, { readonly count: number; readonly message: string }>();
-  let hasOldAgents = true;
   /** The last epoch in which this site, as a standby, had no leftovers. */
   let cleanInEpoch: number | null = null;
 
@@ -86,13 +81,8 @@ export function startEngineMaintenance(options: EngineMaintenanceOptions): Engin
       for (const task of failures.keys()) if (task !== LEFTOVERS) failures.delete(task);
       return;
     }
-    hasOldAgents &&= !(await allSupportNewFormat(timeoutSignal));
     await perform(
-      {
-        kind: "keep",
-        isOnlyUpgradedAgent: hasOldAgents,
-        publishedPosition: publishedPositionOf(decisions.state()),
-      },
+      { kind: "keep", publishedPosition: publishedPositionOf(decisions.state()) },
       "cannot recreate Outlast's objects in the database",
       timeoutSignal,
     );
@@ -121,13 +111,6 @@ export function startEngineMaintenance(options: EngineMaintenanceOptions): Engin
     if (removed.kind === "failed" && removed.failure.code === "NOT_YET") return;
     recordOutcome(LEFTOVERS, "cannot remove what this standby has left from an earlier role", removed);
     if (removed.kind === "done" && removed.value.changed !== true) cleanInEpoch = epochRecord.epoch;
-  }
-
-  async function allSupportNewFormat(timeoutSignal: AbortSignal): Promise<boolean> {
-    const statuses = await Promise.all(peers.map((peer) => fetchPeerStatus(peer, timeoutSignal)));
-    return statuses.every(
-      (status) => typeof status !== "string" && (status.formats?.engine ?? 1) >= ENGINE_METADATA_FORMAT,
-    );
   }
 
   const repeat = async (intervalMs: number, task: (timeoutSignal: AbortSignal) => Promise<void>) => {

@@ -1,4 +1,5 @@
 // Accepts or refuses requests for routine operations, and describes operations for status and history.
+import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../../core/api/oldest-release.ts";
 import type { OperationResponse, OperationRequestBody } from "../../../core/api/operations.ts";
 import { describeSettingChanges } from "../../../core/failover/setting-changes.ts";
 import type { EngineConfiguration } from "../../../engines/contracts/engine.ts";
@@ -88,9 +89,7 @@ function participationRefusal(site: string, { statuses }: ClusterState): string 
   const status = statuses.get(site);
   if (typeof status !== "object")
     return `the agent of ${site} does not answer (${status}): bring the site back first; nothing was changed`;
-  return status.operations === undefined
-    ? `the agent of ${site} is too old for this command: upgrade Outlast there first`
-    : null;
+  return isAgentTooOld(status) ? `the agent of ${site} ${TOO_OLD}: ${TOO_OLD_REMEDY}` : null;
 }
 
 export function startOperationRequests(options: OperationRequestsOptions) {

@@ -1,4 +1,4 @@
-// Routine operations and shared settings in the store. All keys lie outside `state/`, so agents of earlier releases never read them.
+// Routine operations and shared settings in the store. All keys lie outside `state/`, which the failover state machine reads.
 //
 //   operations/running     the one operation that runs
 //   operations/scheduled   the one scheduled switchover

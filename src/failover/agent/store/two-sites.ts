@@ -147,7 +147,7 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
 
   async function rebuildStore(request: StoreRebuildRequest): ReturnType<TwoSiteStore["rebuildStore"]> {
     const { lost, by, reason, lastEpoch, allowDataLoss } = request;
-    // Earlier releases refuse a list, whereas they would ignore a new field and rebuild the store.
+    // A list only asks for an estimate of the loss (storeRebuildRequestSchema).
     const isPreview = Array.isArray(lost);
     const lostSite = String(lost);
     if (lostSite !== other.name) return { refused: `the other site is ${other.name}, not ${lostSite}` };

@@ -2,6 +2,7 @@
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
 import { siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
+import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../../core/api/oldest-release.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import type { EngineReplication } from "../../../engines/contracts/engine.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
@@ -40,7 +41,6 @@ export interface SwitchoverObstacles {
 }
 
 const REQUEST_MAX_MS = SITE_CHECK_MAX_MS + 2_000;
-const NOT_FOUND = 404;
 
 const isRunning = (status: AgentStatus | string | undefined): status is AgentStatus =>
   typeof status === "object" && status.member.observed.kind === "known";
@@ -52,7 +52,7 @@ export function switchoverObstacles({
 }: SwitchoverObstaclesOptions): SwitchoverObstacles {
   const port = replication.replicationPortOverride ?? replication.ports.replication;
 
-  async function check({ from, to }: ReplicationPath, statuses: Statuses): Promise<string | null> {
+  async function check({ from, to }: ReplicationPath): Promise<string | null> {
     const address = plan.members.find(({ name }) => name === from)?.address;
     if (address === undefined) throw new RangeError(`no member ${from}`);
     try {
@@ -62,7 +62,6 @@ export function switchoverObstacles({
         signal,
         (timeoutSignal) => currentHost().requestJson(url, timeoutSignal, { site: to }),
       );
-      if (response.status === NOT_FOUND) return reportedFailure(statuses.get(from), to);
       if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;
       return `the agent of ${from} refused the check with status ${response.status}`;
     } catch (cause) {
@@ -82,7 +81,7 @@ export function switchoverObstacles({
     const failures = await Promise.all(
       replicationPaths(primary, runningSites, replication.primaryConnectsToStandbys === true).map(
         async (path) => {
-          const failure = await check(path, statuses);
+          const failure = await check(path);
           return failure === null
             ? []
             : [`${path.from} cannot connect to port ${port} of ${path.to} (${failure})`];
@@ -100,9 +99,11 @@ export function switchoverObstacles({
   return {
     toReplication,
     async toSwitchover(target, statuses) {
-      if (!isRunning(statuses.get(target))) return null; // the caller's other checks cover this
+      const status = statuses.get(target);
+      if (!isRunning(status)) return null; // the caller's other checks cover this
+      if (isAgentTooOld(status)) return `the agent of ${target} ${TOO_OLD}: ${TOO_OLD_REMEDY}`;
       const [databaseFailure, pathFailures] = await Promise.all([
-        check({ from: target, to: target }, statuses),
+        check({ from: target, to: target }),
         toReplication(target, statuses),
       ]);
       if (databaseFailure !== null) return `${target} cannot be promoted: ${databaseFailure}`;
@@ -111,10 +112,4 @@ export function switchoverObstacles({
         : `the other sites could not replicate from ${target}: ${pathFailures}; open port ${port} between all sites`;
     },
   };
-}
-
-/** An agent of an earlier release lacks the route, so the result of its periodic check is used. */
-function reportedFailure(status: AgentStatus | string | undefined, to: string): string | null {
-  const problems = typeof status === "object" ? status.recovery?.readiness?.problems : undefined;
-  return problems?.find(({ peer }) => peer?.site === to && peer.part === "engine")?.cause ?? null;
 }

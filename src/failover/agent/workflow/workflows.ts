@@ -194,7 +194,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     return `${target} has not caught up in time, so ${site} remains the primary; run the command again when 'outlast status' shows no lag`;
   }
 
-  /** The last check before the primary is drained. It also covers a failback, and a request that an earlier release has accepted. */
+  /** The last check before the primary is drained. It also covers a failback. */
   async function switchoverDelayReason(): Promise<string | null> {
     const to = decisions.state().view?.runningWorkflow?.value.request.to;
     const target = (await standbys(to ?? undefined)).find(({ name }) => name === to);

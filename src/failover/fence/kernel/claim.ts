@@ -59,8 +59,8 @@ export async function refuseOtherFence(
       );
     return;
   }
-  // Agents of earlier releases record no directory and hold no lock, but they listen on the address that their fence
-  // translates.
+  // Agents older than 0.1.0 record no directory and hold no lock, but they listen on the address that their fence
+  // translates. Replacing that fence would stop their workload.
   const address = /ip daddr ([\d.]+) tcp dport \{[^}]*\} dnat /.exec(listing)?.[1];
   if (address !== undefined && (await acceptsConnections(address, PORTS.agent, CONNECT_TIMEOUT_MS)))
     throw namespaceInUse(`an agent of a plan named ${claimant.owner} is already running at ${address}`, null);

@@ -73,7 +73,7 @@ async function waitForEngineRoute(
   });
 }
 
-/** Replaces the rules of an earlier release without a gap. Throws FENCE_ROUTING_TAKEN or PROGRAM_FAILED. */
+/** Replaces existing rules without a gap. Throws FENCE_ROUTING_TAKEN or PROGRAM_FAILED. */
 export async function installFenceRouting(
   tools: NetworkTools,
   spec: FenceSpec,

@@ -4,8 +4,8 @@
 //   connection mark   kk nnnnnnnnnnnnnnnnnn ............    kk = 10: epoch n   11: reader generation n   01: exempt
 //   packet mark       ......................... rrrrrrr     r = ROUTING_MARK: the packet has a route to the engine
 //
-// The low connection bits are left to the AWS VPC CNI (0x80) and others. Earlier releases used whole marks below
-// 0x80000000: their exempt marks are unchanged, so replication survives an upgrade, and no other one is ever admitted.
+// The low connection bits are left to the AWS VPC CNI (0x80) and others. Release 0.1.0 sets the same marks, so its
+// connections survive an upgrade.
 
 export const CONNECTION_MASK = 0xfffff000;
 export const REPLICATION_MARK = 0x70000000;
@@ -14,7 +14,6 @@ export const LOCAL_MARK = 0x71000000;
 
 /** Avoids the bits of the AWS VPC CNI (0x80), kube-proxy (0xc000) and Calico (0xffff0000). */
 export const ROUTING_MASK = 0x7f;
-/** Earlier releases set 0x6f75, which matches under the mask. */
 export const ROUTING_MARK = 0x75;
 
 const EPOCH_MARK_BASE = 0x80000000;

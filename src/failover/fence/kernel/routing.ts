@@ -25,7 +25,7 @@ interface PrintedRule {
  */
 const KERNEL_PROTOCOL = "protocol kernel";
 const LOOKUP_LOCAL = "lookup local";
-/** Where earlier releases put the local rule. They do not start if it is before priority 100. */
+/** Where release 0.1.0 puts the local rule. */
 const LOCAL_PRIORITY = 103;
 
 const engineOf = ({ engine, family }: FenceRouting): string => nftAddress(engine, family);

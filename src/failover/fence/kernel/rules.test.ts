@@ -164,7 +164,7 @@ test("read-only connections have their own mark", () => {
   ]);
 });
 
-test("no epoch or generation has another kind's mark, an earlier release's mark, or another program's bit", () => {
+test("no epoch or generation has another kind's mark, an exempt mark, or another program's bit", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1 }), fc.integer({ min: 1, max: MARK_PERIOD - 1 }), (number, later) => {
       const marks = [number, number + later].flatMap((each) => [epochMark(each), readsMark(each)]);

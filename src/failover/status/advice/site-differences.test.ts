@@ -29,8 +29,6 @@ function answer(name: Name, version: string, textOrder: readonly TextOrder[] = [
   return { ...response, status: { ...response.status, value } };
 }
 
-const libc = { database: "shop", provider: "the C library", written: "2.36", here: "2.31" };
-
 test("sites that differ only in minor version get no advice, nor does a silent one", () => {
   assert.deepEqual(
     siteDifferenceAdvice([answer("paris", "17.6"), answer("london", "17.10"), silentResponse("frankfurt")]),
@@ -43,17 +41,6 @@ test("different major versions are reported with their sites", () => {
   const [step, ...more] = siteDifferenceAdvice([answer("paris", "15.20"), answer("london", "17.10")]);
   assert.match(step ?? "", /^install the same major version .*\(15 at paris; 17 at london\)$/);
   assert.deepEqual(more, []);
-});
-
-test("a different collation version is reported on a standby before a failover, and on a primary at once", () => {
-  const [standby] = siteDifferenceAdvice([answer("paris", "17.10"), answer("london", "17.10", [libc])]);
-  assert.match(
-    standby ?? "",
-    /^install the same version of the C library on london .* or plan to run 'REINDEX DATABASE'.* for shop/,
-  );
-  assert.match(standby ?? "", /version is 2\.31, but the indexes were built with version 2\.36/);
-  const [primary] = siteDifferenceAdvice([answer("paris", "17.10", [libc]), answer("london", "17.10")]);
-  assert.match(primary ?? "", /^run 'REINDEX DATABASE' .* for shop now: /);
 });
 
 test("a PostgreSQL built without the data's collation provider is reported", () => {

@@ -66,7 +66,7 @@ export function rendezvousOrder(
   client: IpAddress,
   targets: readonly WeightedSite[],
 ): readonly WeightedSite[] {
-  // Earlier releases hash this spelling of a /24, and servers of different releases must agree.
+  // Release 0.1.0 hashes this spelling of a /24, and servers of different releases must agree.
   const network =
     client.family === 4 ? client.bytes.subarray(0, 3).join(".") : formatPrefix(clientNetwork(client));
   const scored = targets.map((target) => {

@@ -50,7 +50,7 @@ export function listRoutedNames(zone: DnsZone): DnsNamesResponse {
   };
 }
 
-/** Earlier releases publish every entry of `addresses` as an A record, so other targets need a field of their own. */
+/** As in release 0.1.0, `addresses` has only IPv4 addresses. */
 function addressFields(targets: readonly string[]): Pick<RegionAnswer, "addresses" | "targets"> {
   const addresses = targets.filter((target) => targetRecordType(target) === "A");
   return addresses.length === targets.length ? { addresses } : { addresses, targets: [...targets] };

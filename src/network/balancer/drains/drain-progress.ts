@@ -10,11 +10,6 @@ export interface DrainProgress {
 }
 
 export function drainProgress(record: DrainRecord, { drains, route, planes }: BalancerStatus): DrainProgress {
-  if (drains === undefined)
-    return {
-      state: record.action === "drain" ? "ineffective" : "confirmed",
-      because: "runs an earlier release of Outlast, which ignores drains",
-    };
   const siteDrain = drains.sites.find((each) => each.record.site === record.site);
   if (siteDrain === undefined || compareDrainRecords(siteDrain.record, record) < 0)
     return { state: "unreceived", because: "has not received the request from another balancer" };

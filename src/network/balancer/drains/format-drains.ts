@@ -7,8 +7,8 @@ import type { DrainRecord } from "../../../core/routing/drain-log.ts";
 export const describeDrain = ({ action, at, by, person: user, reason }: DrainRecord): string =>
   `${action === "drain" ? "drained" : "enabled"} at ${at} ${user === null ? "" : "certified "}by ${by}${reason === null ? "" : `: ${reason}`}`;
 
-export const formatDrains = (drains: DrainStatus | undefined): string[] =>
-  (drains?.sites ?? [])
+export const formatDrains = (drains: DrainStatus): string[] =>
+  drains.sites
     .filter(({ record }) => record.action === "drain")
     .flatMap(({ record, stillServes }) => [
       `  ${record.site}: ${describeDrain(record)}`,
@@ -18,9 +18,7 @@ export const formatDrains = (drains: DrainStatus | undefined): string[] =>
     ]);
 
 /** Returns the sites that any of these balancers knows to be drained. */
-export const sitesReportedDrained = (
-  balancers: readonly { readonly drains?: DrainStatus | undefined }[],
-): string[] => [
+export const sitesReportedDrained = (balancers: readonly { readonly drains?: DrainStatus }[]): string[] => [
   ...new Set(
     balancers
       .flatMap(({ drains }) => drains?.sites ?? [])

@@ -108,18 +108,9 @@ async function rankServers(servers: readonly BalancerLocation[], site: string): 
   const replies = await callBalancers(servers, BALANCER_ROUTES.status.path, balancerStatusSchema);
   const answered = replies.filter((reply) => reply.kind === "answered");
   if (answered.length === 0) throw noBalancerError(replies);
-  const capable = answered.filter(({ value }) => value.drains !== undefined);
-  if (capable.length === 0)
-    throw definiteError(
-      "BALANCER_TOO_OLD",
-      4,
-      "every DNS server that responded runs an earlier release of Outlast, which cannot drain sites",
-      `DNS servers of ${answered.map(({ balancer }) => balancer.name).join(", ")}`,
-      "upgrade Outlast on every site and gateway",
-    );
-  const rank = ({ balancer, value }: (typeof capable)[number]) =>
+  const rank = ({ balancer, value }: (typeof answered)[number]) =>
     value.rows.filter(({ fresh }) => fresh).length * 2 + Number(balancer.name !== site);
-  return capable.toSorted((a, b) => rank(b) - rank(a)).map(({ balancer }) => balancer);
+  return answered.toSorted((a, b) => rank(b) - rank(a)).map(({ balancer }) => balancer);
 }
 
 function refusal(plan: RoutingPlan, { site, objection }: DrainRecord, where: string): OutlastError {

@@ -6,7 +6,7 @@ import {
   type SiteFacts,
   answeringSiteOf,
 } from "../../../core/api/route-explanation.ts";
-import { definiteError, usageError } from "../../../core/outcome.ts";
+import { usageError } from "../../../core/outcome.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { isValidDnsName, normaliseDnsName } from "../../../core/routing/application-offer.ts";
 import {
@@ -65,14 +65,6 @@ export async function requestExplanation(
     if (status === 400) throw usageError(reply.reason, "--name", "give a host name that the balancer routes");
     if (status === 409)
       throw usageError(reply.reason, `--from ${serverName}`, "give a site, or use 'outlast route --from'");
-    if (status === 404)
-      throw definiteError(
-        "BALANCER_TOO_OLD",
-        4,
-        reply.reason,
-        `DNS server of ${serverName}`,
-        "upgrade Outlast on every site",
-      );
   }
   throw noBalancerError(replies);
 }

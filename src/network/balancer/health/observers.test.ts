@@ -164,8 +164,5 @@ test("a result counts only for the addresses and the check that it names", () =>
   ]) {
     assert.deepEqual(upAt(own, NOT_PARIS, outdated), [NOT_PARIS.join()]);
     assert.deepEqual(upAt(own, SITES, outdated), all);
-    // The reports of an earlier release name no subject.
-    assert.deepEqual(upAt(own, NOT_PARIS, peers), [NOT_PARIS.join()]);
-    assert.deepEqual(upAt(own, SITES, peers), all);
   }
 });

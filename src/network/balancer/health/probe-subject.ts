@@ -34,29 +34,14 @@ export function probeSubjects(plan: RoutingPlan): ProbeSubjects {
   );
 }
 
-/**
- * Removes the results that are about something else. An earlier release names no subject. Its results are kept, but
- * cannot vouch for a site that every observer with a known subject finds down.
- */
+/** Removes the results that are about something else. The subject is optional in the API. */
 export function applicableResults(
   subjects: ProbeSubjects,
   rows: readonly ReachabilityRow[],
 ): ReachabilityRow[] {
-  const matchesSubject = ({ site, probed }: SiteHealth): boolean =>
-    probed !== undefined &&
-    probed.check === subjects.get(site)?.check &&
-    probed.addresses.join() === subjects.get(site)?.addresses.join();
-  const matchingResults = rows.flatMap(({ observer, sites }) =>
-    observer === undefined ? [] : sites.filter(matchesSubject),
-  );
-  const isContradicted = ({ site, ableToCommit }: SiteHealth): boolean => {
-    const others = matchingResults.filter((health) => health.site === site);
-    return ableToCommit && others.length > 0 && others.every((health) => !health.ableToCommit);
-  };
-  return rows.map((row) => ({
-    ...row,
-    sites: row.sites.filter((health) =>
-      health.probed === undefined ? !isContradicted(health) : matchesSubject(health),
-    ),
-  }));
+  const applies = ({ site, probed }: SiteHealth): boolean =>
+    probed === undefined ||
+    (probed.check === subjects.get(site)?.check &&
+      probed.addresses.join() === subjects.get(site)?.addresses.join());
+  return rows.map((row) => ({ ...row, sites: row.sites.filter(applies) }));
 }

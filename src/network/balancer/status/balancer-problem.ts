@@ -17,7 +17,7 @@ export const balancerProblem =
   (code: ErrorCode, location: string, cause: string, remedy: string): BalancerProblem =>
     balancerProblemFrom(location, { code, what: cause, next: remedy, definite });
 
-/** Converts a failure that a balancer has reported. Earlier releases omit `definite`, and report only known problems. */
+/** Converts a failure that a balancer has reported. */
 export const balancerProblemFrom = (
   location: string,
   { code, what, next, definite = true }: ReportedFailure,

@@ -64,7 +64,7 @@ export const checkedOnlyLocallyProblem = (site: string): BalancerProblem =>
     "run this command on another machine",
   );
 
-/** A single DNS server has no peer, and peers of an earlier release do not probe. This machine's own query tests those. */
+/** A single DNS server has no peer. This machine's own query tests it. */
 export const uncheckedPeerProblems = (servers: readonly BalancerStatus[]): BalancerProblem[] =>
   servers
     .map(balancerNameOf)

@@ -43,8 +43,8 @@ export interface PlanDifference {
   readonly remedy: string;
 }
 
-/** Compares only the keys that the balancer reports, because it may run another release. */
-export function planDifference(plan: RoutingPlan, { settings = {} }: BalancerStatus): PlanDifference | null {
+/** Compares only the keys that the balancer reports, because it may run release 0.1.0. */
+export function planDifference(plan: RoutingPlan, { settings }: BalancerStatus): PlanDifference | null {
   const differing = Object.entries(settingDigests(plan))
     .filter(([key, expected]) => (settings[key] ?? expected) !== expected)
     .map(([key]) => `spec.${key}`);

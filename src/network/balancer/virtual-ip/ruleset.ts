@@ -18,7 +18,7 @@ export const TEST_PACKET_PORT = 1;
 export const TEST_PACKET_COUNTER = "knocks";
 const GENERATION_MAX = 0xffffff;
 export const SITE_NUMBER_MAX = 0x7f;
-/** The virtual IP's bits of the connection mark. Earlier releases set the same ones, so their connections are adopted. */
+/** The virtual IP's bits of the connection mark. Release 0.1.0 sets the same ones, so its connections are adopted. */
 export const VIP_MARK_MASK = 0xffffff7f;
 const OWN_MARK = `ct mark & ${nftMark(VIP_MARK_MASK)}`;
 const CLEAR_MARK = `ct mark set ct mark & ${nftMark(~VIP_MARK_MASK >>> 0)}`;

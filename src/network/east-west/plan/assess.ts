@@ -70,7 +70,7 @@ function assessLink(reports: MemberReports, one: string, other: string): EastWes
   };
 }
 
-/** Compares only what the member reports, because it may run an earlier release. */
+/** Skips a peer that the member does not know, which is reported as missing. */
 function endpointDifferences(plan: EastWestPlan, self: PlanMember, status: TunnelStatus): string[] {
   return planMembers(plan).flatMap((member) => {
     // A gateway pod reaches its own site at a cluster IP, which the operator writes into the pod's plan.
@@ -92,7 +92,6 @@ function differencesFromPlan(
   peers: readonly PlanMember[],
 ): string[] {
   const { mtu, rotateKeysEveryMs } = plan.eastWest;
-  const { rotateKeysEveryMs: runningRotationMs = rotateKeysEveryMs } = status;
   const missing = peers.filter(({ name }) => !status.links.some(({ peer }) => peer === name));
   const planned = new Set(planMembers(plan).map(({ name }) => name));
   const removed = status.links.map(({ peer }) => peer).filter((peer) => !planned.has(peer));
@@ -102,7 +101,7 @@ function differencesFromPlan(
       ? []
       : [`its address is ${status.address} instead of ${self.address}`]),
     ...endpointDifferences(plan, self, status),
-    ...(runningRotationMs === rotateKeysEveryMs ? [] : ["it has another value of rotateKeysEvery"]),
+    ...(status.rotateKeysEveryMs === rotateKeysEveryMs ? [] : ["it has another value of rotateKeysEvery"]),
     ...(missing.length === 0 || status.state !== "active"
       ? []
       : [`it does not list ${missing.map(({ name }) => name).join(", ")}`]),

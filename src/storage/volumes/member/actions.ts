@@ -273,7 +273,6 @@ export function attachVolumeMember(
       // A drained engine has saved everything, however it exits.
       return engine.drain === undefined ? result : { ...result, isClean: result.position !== null };
     } catch (cause) {
-      // A volume host of an earlier release does not have this method.
       if (!(cause instanceof RpcError)) throw cause;
       progress(`the volume's final state was not sent to ${target}: ${cause.message}`);
       return FAILED_HANDOVER;

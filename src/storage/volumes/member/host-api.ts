@@ -45,13 +45,13 @@ export interface VolumeHostStatus {
   readonly fileSystemErrors?: number;
   /** State of the application that is not on the volume (outside-state.ts). */
   readonly outsideState?: Failure;
-  /** Absent in earlier releases. */
+  /** Absent only if the volume host is too old, which is reported. */
   readonly settings?: VolumeHostSettings;
-  /** Identifies the secret for new connections. Absent in earlier releases, which read it only once. */
+  /** Identifies the secret for new connections. Absent in release 0.1.0, which reads it only once. */
   readonly secretDigest?: string;
 }
 
-/** The status as a volume host sends it. The agent may be of another release, so the released key stays. */
+/** The status as a volume host sends it. The agent may be of release 0.1.0, so the released key stays. */
 type HostStatusMessage = Omit<VolumeHostStatus, "replica"> & { readonly standing: VolumeReplicaStatus };
 
 export const hostStatusMessage = ({ replica, ...fields }: VolumeHostStatus): HostStatusMessage => ({

@@ -40,3 +40,7 @@ test("each changed setting is named, and a changed command only while the old on
     "the snapshot interval, the list of data sites",
   );
 });
+
+test("a volume host that reports no settings is too old", () => {
+  assert.match(pendingRestartProblems(undefined, STARTED)[0]?.cause ?? "", /older than 0\.1\.0/);
+});

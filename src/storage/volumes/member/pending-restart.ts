@@ -1,5 +1,6 @@
 // Compares the settings that a volume host uses with those of the agent's plan. The host outlives a reload of the agent. Pure.
 import { isDeepStrictEqual } from "node:util";
+import { TOO_OLD } from "../../../core/api/oldest-release.ts";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { VolumeHostTask } from "./host-task.ts";
 
@@ -19,12 +20,19 @@ export const volumeHostSettings = (
   ...(isEngineRunning && { engine: { argv, ...(stopSignal && { stopSignal }) } }),
 });
 
-/** `used` is absent if the volume host is of an earlier release. */
+const restartPending = (cause: string): SiteProblem[] => [
+  warningProblem(
+    "VOLUME_RESTART_PENDING",
+    cause,
+    "run 'systemctl restart outlast-agent' at this site, which switches over first if it is the primary",
+  ),
+];
+
 export function pendingRestartProblems(
   used: VolumeHostSettings | undefined,
   planned: VolumeHostTask,
 ): SiteProblem[] {
-  if (used === undefined) return [];
+  if (used === undefined) return restartPending(`the volume host ${TOO_OLD}`);
   // Only a user's application has its command in the plan.
   const engine = planned.engineAddress === undefined ? undefined : used.engine;
   const compared = {
@@ -36,11 +44,7 @@ export function pendingRestartProblems(
   };
   const changed = Object.entries(compared).filter(([, [before, now]]) => !isDeepStrictEqual(before, now));
   if (changed.length === 0) return [];
-  return [
-    warningProblem(
-      "VOLUME_RESTART_PENDING",
-      `a change of the plan is not in effect at this site: ${changed.map(([name]) => name).join(", ")}`,
-      "run 'systemctl restart outlast-agent' at this site, which switches over first if it is the primary",
-    ),
-  ];
+  return restartPending(
+    `a change of the plan is not in effect at this site: ${changed.map(([name]) => name).join(", ")}`,
+  );
 }

@@ -18,7 +18,7 @@ export async function volumeSecretObstacle(member: MemberSpec, signal: AbortSign
   const status = await queryVolumeHostStatus(member.memberDirectory, signal).catch(errorMessage);
   if (typeof status === "string") return `the volume host does not answer: ${status}`;
   if (status.secretDigest === undefined)
-    return "the volume host is of an earlier release, and cannot change its key: run 'systemctl restart outlast-agent' at one data site at a time, ending with the primary";
+    return "the volume host runs release 0.1.0, and cannot change its key: run 'systemctl restart outlast-agent' at one data site at a time, ending with the primary";
   const secret = await readVolumeSecret(volumeSecretFile(member));
   return secret !== null && secretDigest(secret) === status.secretDigest
     ? null

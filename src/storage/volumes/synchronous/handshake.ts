@@ -1,5 +1,5 @@
 // The handshake between two replicas: the primary's identity, the secondary's state, and the reasons for rejecting a
-// primary.
+// primary. A peer older than 0.1.0 omits `volume` and `counts`. It is accepted, because flushes may block without it.
 import * as z from "zod";
 import { REPLICA_HISTORY, type SyncReplicaMetadata } from "./metadata.ts";
 
@@ -11,9 +11,8 @@ const HELLO = z.object({
   bytes: z.int(),
   epoch: z.int().positive(),
   points: z.array(z.string()),
-  /** The volume's ID. Earlier releases do not send it. */
+  /** The volume's ID. */
   volume: z.string().optional(),
-  /** Absent if the primary's release keeps no flush counters. */
   counts: FLUSH_COUNTS.optional(),
   /** The primary has lost flushed writes, and an operator has accepted that. */
   isLossAccepted: z.boolean().optional(),
@@ -24,7 +23,6 @@ const WELCOME = z.object({
    * compared.
    */
   marks: z.array(z.int().nonnegative()).nullable(),
-  /** Absent if the secondary's release keeps no flush counters. */
   counts: FLUSH_COUNTS.optional(),
 });
 const REJECTION = z.object({

@@ -63,13 +63,13 @@ export interface SyncReplicaStatus extends VolumeIdentity {
   readonly life: ReplicaHistory;
   /** A sealed replica accepts no primary until it is told to follow again. */
   readonly isSealed: boolean;
-  /** Absent if an earlier release serves the replica. */
+  /** Absent for an asynchronous replica. */
   readonly disk?: ReplicaDiskStatus;
   /** On a primary, why the last connection to the peer failed or ended; null while the peer is connected. */
   readonly linkError?: string | null;
   /** The number of NBD connections. */
   readonly clients?: number;
-  /** Absent if an earlier release serves the replica. `ownOnDisk` is the last value of `own` that was synced. */
+  /** Absent for an asynchronous replica. `ownOnDisk` is the last value of `own` that was synced. */
   readonly flushCounters?: FlushCounts & {
     readonly ownOnDisk: number;
     readonly degraded?: number;

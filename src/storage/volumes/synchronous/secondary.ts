@@ -61,7 +61,7 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
   let primary: {
     readonly connection: ReplicaConnection;
     readonly epoch: number;
-    /** Null for a primary of an earlier release, which keeps no flush counter and renews no sync point. */
+    /** Null for a primary without a flush counter (handshake.ts), which renews no sync point either. */
     readonly reportFlush: (() => void) | null;
   } | null = null;
   /** The extents received since the latest sync point, and in the interval before it. */

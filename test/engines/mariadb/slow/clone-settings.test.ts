@@ -88,7 +88,7 @@ describe("a MariaDB clone", () => {
     );
     context.after(() => sql(primary, "DROP TABLE app.apart"));
     await assertCloned("SELECT n FROM app.apart");
-    expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+    expectDone(await primary.perform({ kind: "keep" }));
     assert.match(JSON.stringify((await waitUntilResponding(primary)).problems), /DATA DIRECTORY.*app.apart/);
   });
 

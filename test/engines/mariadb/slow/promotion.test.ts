@@ -11,8 +11,7 @@ import {
 } from "../../cluster.ts";
 import { NO_STANDBY, socketOf, sql, startMemberPair, waitForReplica } from "../rigs/member-pair.ts";
 
-const keep = async (member: TestMember) =>
-  expectDone(await member.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+const keep = async (member: TestMember) => expectDone(await member.perform({ kind: "keep" }));
 const createRoutine = (name: string) => `CREATE DEFINER = owner PROCEDURE app.${name}() SELECT 1`;
 
 describe("the promotion of a MariaDB replica", () => {

@@ -80,7 +80,7 @@ function failoverSlotTests(series: 17 | 18): void {
     await set(primary, "sync_replication_slots = on", "hot_standby_feedback = on");
     // A reload is asynchronous, and an agent repeats this action.
     await cluster.until("the standbys' slots exist", 30_000, async () => {
-      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+      expectDone(await primary.perform({ kind: "keep" }));
       const slots = await sql(primary, `SELECT FROM pg_replication_slots WHERE ${IS_STANDBY_SLOT_SQL}`);
       return slots.length === 2 ? true : null;
     });

@@ -154,7 +154,7 @@ for (const kind of ["postgresql", "mariadb"] as const)
     );
     orThrow(await paris.perform({ kind: "record-epoch", epoch: 1 }));
     await paris.until("rome has everything", ({ standbys }) => standbys[0]?.state === "streaming");
-    orThrow(await paris.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+    orThrow(await paris.perform({ kind: "keep" }));
     const facts = engineFacts(kind);
     const installer = "ledgerInstaller" in facts ? await facts.ledgerInstaller?.() : undefined;
     await installer?.install?.(join(paris.side, "../disk/engine"), "127.0.0.0/8", soon());

@@ -31,7 +31,7 @@ test("every local pod that probes must reach all of the other cluster's pods", (
 });
 
 test("without a probe between two current pods, the path is unknown", () => {
-  assert.match(verdict(null), /^Unknown NotProbed: .*upgrade/);
+  assert.match(verdict(null), /^Unknown NotProbed: .*has not named/);
   assert.match(verdict([], "a x reached"), /^Unknown NotProbed: london has no ready DNS pod/);
   assert.match(verdict(["x"], "gone x reached", "a gone reached"), /^Unknown NotProbed: .* yet/);
   assert.match(verdict(["x"], "a x untested"), /^Unknown NotProbed: pod dns-a did not probe london/);

@@ -42,7 +42,7 @@ function peerProblem(
   if (probeAddresses === null)
     return unknownCondition(
       "NotProbed",
-      `${cluster} has not named a pod to probe. If the condition Connected is true, upgrade Outlast in that cluster`,
+      `${cluster} has not named a pod to probe. See the condition Connected`,
     );
   if (probeAddresses.length === 0)
     return unknownCondition(

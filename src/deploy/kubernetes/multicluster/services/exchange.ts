@@ -227,7 +227,7 @@ export function startExchange(clock: Clock, podAddress: string, onChange: () => 
           routeProblem: isTunnelled(currentSpec, member) ? null : routeProblem,
           clusters: latest?.exports.clusters ?? null,
           probeAddresses:
-            latest?.exports.probeAddresses?.filter(inRanges(podRanges)).slice(0, PROBED_PODS_MAX) ?? null,
+            latest?.exports.probeAddresses.filter(inRanges(podRanges)).slice(0, PROBED_PODS_MAX) ?? null,
         };
       }),
     probedAtMs: (address) => probes.get(address) ?? null,

@@ -64,8 +64,8 @@ export const clusterExportsSchema = z.object({
   ),
   /** The address of the gateway pod, at which clusters in the same routing domain probe their direct route. */
   gatewayAddress: z.ipv4(),
-  /** The addresses of the ready DNS pods, which the other clusters' DNS pods probe. Absent in an earlier release. */
-  probeAddresses: z.array(z.ipv4()).optional(),
+  /** The addresses of the ready DNS pods, which the other clusters' DNS pods probe. */
+  probeAddresses: z.array(z.ipv4()).default([]),
   services: z.array(exportedService),
 });
 

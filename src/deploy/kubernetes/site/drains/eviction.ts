@@ -80,10 +80,8 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
       "NoRedundancy",
       `the workload would not survive the loss of a site now${silentSites.length === 0 ? "" : `: no response from ${silentSites.join(", ")}`}`,
     );
-  // PeerReady is false while failover is paused, and agents of earlier releases report nothing else.
-  const hasSuccessor =
-    others.some(({ canTakeOver }) => canTakeOver === "yes") ||
-    status.conditions.some((each) => each.type === "PeerReady" && each.status === "True");
+  // Unlike PeerReady, this also holds while failover is paused.
+  const hasSuccessor = others.some(({ canTakeOver }) => canTakeOver === "yes");
   if (status.primary === site && !hasSuccessor)
     return falseCondition(
       "NoStandbyReady",

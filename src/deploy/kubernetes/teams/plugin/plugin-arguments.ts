@@ -1,7 +1,6 @@
 // Decides whether a `kubectl outlast` command line is about a plan in the cluster. Pure.
 //
-// Earlier releases installed kubectl-outlast as another name for outlast, so every command that works with a plan file
-// or a repository still does under that name.
+// As in release 0.1.0, every command that works with a plan file or a repository also does under the name kubectl-outlast.
 
 const CLUSTER_VERBS = [
   "status",

@@ -4,7 +4,7 @@ import { planReport } from "./plan-report.ts";
 import { isClusterCommand } from "./plugin-arguments.ts";
 import { whyAbandoned } from "./submit-request.ts";
 
-test("commands of earlier releases keep their meaning under the name kubectl outlast", () => {
+test("commands with a plan file or a repository keep their meaning under the name kubectl outlast", () => {
   const argsOf = (line: string) => line.split(" ").filter((word) => word !== "");
   for (const line of [
     "status shop",

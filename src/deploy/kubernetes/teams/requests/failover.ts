@@ -100,10 +100,6 @@ async function estimateLoss(task: FailoverTask, pod: KubernetesObject): Promise<
   if (state.kind === "killed") return failed("the agent container restarted during the estimate");
   if (state.kind !== "exited") return progress("Pending", "Estimating", "estimating the data loss");
   const { code, output } = state;
-  if (output.includes("unknown option '--dry-run'"))
-    return failed(
-      `the pod runs an earlier release. An administrator can run: kubectl exec --namespace ${task.placement.namespace} ${pod.metadata.name} -c agent -- outlast failover --via ${siteOfPod(pod)}`,
-    );
   if (code !== 0) return { ...failed(exitMessage(state, command)), output };
   // Warnings may precede the result.
   const [json = "null"] = /^\{$.*^\}$/ms.exec(output) ?? [];
