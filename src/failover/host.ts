@@ -40,7 +40,11 @@ export interface HostFiles {
 
 export interface HostNetwork {
   readonly requestJson: typeof requestJson;
-  readonly newServer: (bodyLimit: number) => Promise<FastifyInstance>;
+  /**
+   * Replaces the agent's HTTP server. The real one is not here, because commands start faster without Fastify, and an agent
+   * must load it before its loops start: loading it later would hold up the lease's renewals.
+   */
+  readonly newServer?: (bodyLimit: number) => FastifyInstance;
   readonly acceptsConnections: typeof acceptsConnections;
   readonly probeConnection: typeof probeConnection;
   readonly loadServiceProbe: typeof loadServiceProbe;
@@ -66,9 +70,6 @@ const systemHost: Host = {
   diskState,
   tryFileLock,
   requestJson,
-  // Commands serve nothing, and start faster without Fastify.
-  newServer: async (bodyLimit) =>
-    (await import("../platform/protocols/http/component-server.ts")).newComponentServer(bodyLimit),
   acceptsConnections,
   probeConnection,
   loadServiceProbe,

@@ -13,6 +13,7 @@ import {
 } from "../../../core/api/operations.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/api/metrics-text.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { newComponentServer } from "../../../platform/protocols/http/component-server.ts";
 import { currentHost } from "../../host.ts";
 import { securingSecret } from "../../../platform/certificates/join-token.ts";
 import { securingRequestSchema } from "../../../core/api/tls-stage.ts";
@@ -253,7 +254,7 @@ function addTlsStageRoutes(app: FastifyInstance, securing: Securing | undefined)
 
 /** Listens on the site's address; throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
 export async function startAgentServer(address: string, handlers: AgentHandlers): Promise<AsyncDisposable> {
-  const app = await currentHost().newServer(1_024);
+  const app = (currentHost().newServer ?? newComponentServer)(1_024);
   const { drills } = handlers;
   const drillSlot = drills === undefined ? null : startDrillSlot(drills);
   const status = (): AgentStatus => {

@@ -120,7 +120,7 @@ export function simulatedHost({ process, network, children, execute, admits, ent
       },
       lastOutput: async () => children.get(dataDirectory)?.lastOutput ?? null,
     }),
-    newServer: async () => newHttpServer(process, enter) as unknown as FastifyInstance,
+    newServer: () => newHttpServer(process, enter) as unknown as FastifyInstance,
     async requestJson(url, signal, json, headers = {}) {
       const { hostname, port, pathname } = new URL(url);
       const request = { path: pathname, body: JSON.stringify(json), headers, ip: machine.address };
