@@ -60,7 +60,8 @@ test("the old primary continues a failover once it no longer serves, and refuses
   assert.deepEqual(decide("failover", true, false), {
     refused: "the agent of london does not answer, and paris is still the primary",
   });
-  assert.equal(decide("switchover", false, false), "wait");
+  for (const kind of ["switchover", "failback"] as const)
+    for (const isServing of [false, true]) assert.equal(decide(kind, isServing, false), "any-site");
 });
 
 test("a release that a failed primary left unfinished has a warning if the application's shutdown matters", () => {

@@ -76,17 +76,18 @@ export function decideOrphanedStep(
 }
 
 /**
- * What the old primary's site does about a step that any site may finish. It leaves a switchover to the others. In a failover it may
- * be the only site left, for example after it was rolled back. While it still serves, it cannot start an epoch. `site` is the silent
- * site, and `hasThirdSite` means that another one responds.
+ * What the old primary's site does about a step that any site may finish. It may be the only site left, so it finishes the swap of
+ * the epoch, but it cannot start an epoch while it still serves. `site` is the silent site, and `hasThirdSite` means that another
+ * one responds.
  */
 export function decideAtOldPrimary(
   record: WorkflowRecord,
   site: string,
   { isServing, hasThirdSite }: { readonly isServing: boolean; readonly hasThirdSite: boolean },
 ): OrphanedStepDecision | "wait" {
-  if (record.request.kind !== "failover" || currentWorkflowStep(record)?.kind !== "swap-epoch") return "wait";
-  if (!isServing) return "any-site";
+  if (currentWorkflowStep(record)?.kind !== "swap-epoch") return "wait";
+  // A switchover gets here only after a new epoch has begun, which is all that the step has to record.
+  if (record.request.kind !== "failover" || !isServing) return "any-site";
   return hasThirdSite
     ? "wait"
     : { refused: `the agent of ${site} does not answer, and ${record.request.from} is still the primary` };
