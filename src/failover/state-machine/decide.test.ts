@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EpochRecord, LeaseRecord, SynchronousSet } from "../../core/failover/epoch-records.ts";
-import { newWorkflow } from "./workflows/advance.ts";
+import { newWorkflow, type WorkflowRecord } from "./workflows/advance.ts";
+import { AUTOMATIC_REQUESTER } from "./workflows/steps.ts";
 import { decideFailover, mayOpenFence } from "./decide.ts";
 import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
 import { LAST_RESORT_WAIT_MS } from "./name-primary.ts";
@@ -1061,4 +1062,35 @@ test("a failover records a restarted voter unless the sites that kept running ha
   assert.deepEqual(doubtsOf({ ...sealOfParis(firstPrimary), ...standbys }), none);
   assert.deepEqual(doubtsOf(withoutPrimaryLog, {}, { acknowledgements: 2 }), none);
   assert.deepEqual(doubtsOf(withRestartedPrimary, { handedOverAt: 100 }), none);
+});
+
+test("a primary stops renewing only while an operator's failover is swapping its epoch, and resumes if that ends", () => {
+  const request = { kind: "failover", from: "paris", to: null, coordinator: "london" } as const;
+  const swapping = { ...newWorkflow("1-x", request, "ada", "flood"), at: 1, acting: { by: "london" } };
+  const idle = view();
+  assert.ok(idle.kind === "store-read");
+  const during = (value: WorkflowRecord): FailoverEvent => ({
+    ...idle,
+    view: { ...idle.view, runningWorkflow: { value, revision: 9 } },
+  });
+  const renewsAfter = (...events: FailoverEvent[]) =>
+    run(
+      site("paris", firstPrimary),
+      events.flatMap((event) => [event, { kind: "tick" } as const]).map((event, at) => [at, event] as const),
+    )
+      .actions.flat()
+      .some((action) => action.do === "renew");
+  assert.equal(renewsAfter(during(swapping)), false);
+  assert.equal(renewsAfter(during(swapping), idle), true);
+  const harmless: Partial<WorkflowRecord>[] = [
+    { at: 0 },
+    { acting: null },
+    { id: "0-x" },
+    { requestedBy: AUTOMATIC_REQUESTER },
+    { request: { ...request, lastLeaseRevision: 8 } },
+    { request: { ...request, isRestart: true } },
+    { request: { ...request, from: "frankfurt" } },
+  ];
+  for (const change of harmless)
+    assert.equal(renewsAfter(during({ ...swapping, ...change })), true, JSON.stringify(change));
 });

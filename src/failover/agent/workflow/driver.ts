@@ -5,6 +5,7 @@ import { isServing } from "../../state-machine/next-swap.ts";
 import {
   advanceWorkflow,
   currentWorkflowStep,
+  epochOfWorkflowId,
   type WorkflowAction,
   type WorkflowEvent,
   type WorkflowRecord,
@@ -15,7 +16,6 @@ import type { WorkflowStep } from "../../state-machine/workflows/steps.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { VersionedWorkflow } from "../../state-machine/cluster-view.ts";
-import { epochOfWorkflowId } from "./store.ts";
 import { type StepPerformer, siteOfStep, stepPerformers, type StepContext } from "./step-performers.ts";
 import { lostSitesCheck } from "./lost-sites.ts";
 import { diskRefusal } from "../readiness/write-failures.ts";

@@ -234,3 +234,10 @@ test("a request that was made while no primary served is refused if the old prim
   const stuck = rig([], () => named).steps;
   assert.match(JSON.stringify(await stuck.swap(flow("ada", "flood"))), /refused.*rome is being promoted/);
 });
+
+test("a failover is refused if the primary never stops renewing, as one of an earlier release does", async () => {
+  const renewed = (count: number) =>
+    viewAt(7 + count, { lease: { value: { ...lease, nonce: count }, revision: 7 + count } });
+  const outcome = await rig([], renewed).steps.swap(flow("ada", "flood", judgedAt(7, { complete: true })));
+  assert.match(JSON.stringify(outcome), /"refused":"paris kept renewing its lease/);
+});

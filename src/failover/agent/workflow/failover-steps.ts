@@ -1,14 +1,18 @@
 // Implements the failover steps that depend on data loss. The loss is estimated before the epoch swap, and the swap
 // proceeds only while that estimate is current. The workflow record holds the estimate, so another agent can resume.
-import type { StepProof, WorkflowRecord, StepOutcome } from "../../state-machine/workflows/advance.ts";
+import {
+  epochOfWorkflowId,
+  type StepProof,
+  type WorkflowRecord,
+  type StepOutcome,
+} from "../../state-machine/workflows/advance.ts";
 import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { pollUntil } from "../../../platform/runtime/poll.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
-import { isRenewedAfter, servingPrimaryRefusal } from "./serving-primary.ts";
-import { epochOfWorkflowId } from "./store.ts";
+import { isPrimaryServing, isRenewedAfter, servingPrimaryRefusal } from "./serving-primary.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 
@@ -187,8 +191,14 @@ export function failoverStepPerformers({
           await clock.sleep(POLL_MS, signal);
         }
       }
-      // No epoch can begin during a promotion. If that is stuck, this workflow must not block 'outlast fence'.
+      // A primary of an earlier release does not stop renewing. After one more renewal, no swap sent so far can succeed.
+      const isRenewing = await isPrimaryServing(decisions.state, clock, signal);
       const epochRecord = decisions.state().view?.epoch?.value;
+      if (isRenewing && epochRecord?.epoch === epochOfWorkflowId(workflow.id))
+        return {
+          refused: `${epochRecord.primary} kept renewing its lease for ${SWAP_MAX_MS} ms, and is still the primary: use 'outlast switchover', or run 'outlast fence --site ${epochRecord.primary}' first`,
+        };
+      // No epoch can begin during a promotion. If that is stuck, this workflow must not block 'outlast fence'.
       return epochRecord?.phase === "named" && !signal.aborted
         ? {
             refused: `${epochRecord.primary} is being promoted in epoch ${epochRecord.epoch}, and does not serve yet; 'outlast status' shows what it is waiting for`,

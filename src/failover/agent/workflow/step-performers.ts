@@ -3,7 +3,12 @@
 import { lostSitesCheck, type LostSitesContext } from "./lost-sites.ts";
 import { pollUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { sharesRegion } from "../../state-machine/regions.ts";
-import type { StepProof, WorkflowRecord, StepOutcome } from "../../state-machine/workflows/advance.ts";
+import {
+  epochOfWorkflowId,
+  type StepProof,
+  type WorkflowRecord,
+  type StepOutcome,
+} from "../../state-machine/workflows/advance.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { WorkflowStep, WorkflowStepKind } from "../../state-machine/workflows/steps.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -14,7 +19,7 @@ import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { PrimaryDrain } from "../member/drain.ts";
 import { failoverStepPerformers } from "./failover-steps.ts";
-import { epochOfWorkflowId, type WorkflowStore } from "./store.ts";
+import type { WorkflowStore } from "./store.ts";
 import type { MemberActions } from "../member/actions.ts";
 import { type AgentMetadataFile, describeAttachment } from "../member/metadata.ts";
 import { reinitialiseStepPerformers } from "./reinitialise-steps.ts";

@@ -19,7 +19,6 @@ const ALONGSIDE_TRIES = 5;
 
 /** An ID begins with the epoch of the request, which shows whether a new epoch has begun since. */
 export const newWorkflowId = (epoch: number): string => `${epoch}-${currentHost().newId().slice(0, 8)}`;
-export const epochOfWorkflowId = (id: string): number => Number.parseInt(id, 10);
 
 export interface WorkflowStore {
   /** Returns null if there is no such workflow, or if the store did not respond. */

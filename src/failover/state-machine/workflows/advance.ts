@@ -77,6 +77,9 @@ export const newWorkflow = (
   endedBecause: null,
 });
 
+/** An ID begins with the epoch of the request. */
+export const epochOfWorkflowId = (id: string): number => Number.parseInt(id, 10);
+
 /** A workload runs one workflow at a time. An identical request joins it, and any other is refused (exit 4). */
 export function admitWorkflow(
   running: WorkflowRecord | null,
