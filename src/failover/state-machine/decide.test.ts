@@ -1064,15 +1064,14 @@ test("a failover records a restarted voter unless the sites that kept running ha
   assert.deepEqual(doubtsOf(withRestartedPrimary, { handedOverAt: 100 }), none);
 });
 
-test("a primary stops renewing only while an operator's failover is swapping its epoch, and resumes if that ends", () => {
+test("a holder stops renewing only while a failover may end its epoch, and resumes if that ends", () => {
   const request = { kind: "failover", from: "paris", to: null, coordinator: "london" } as const;
   const swapping = { ...newWorkflow("1-x", request, "ada", "flood"), at: 1, acting: { by: "london" } };
-  const idle = view();
-  assert.ok(idle.kind === "store-read");
-  const during = (value: WorkflowRecord): FailoverEvent => ({
-    ...idle,
-    view: { ...idle.view, runningWorkflow: { value, revision: 9 } },
-  });
+  const during = (value: WorkflowRecord, parts: Parts = {}): FailoverEvent => {
+    const read = view(parts);
+    assert.ok(read.kind === "store-read");
+    return { ...read, view: { ...read.view, runningWorkflow: { value, revision: 9 } } };
+  };
   const renewsAfter = (...events: FailoverEvent[]) =>
     run(
       site("paris", firstPrimary),
@@ -1081,7 +1080,11 @@ test("a primary stops renewing only while an operator's failover is swapping its
       .actions.flat()
       .some((action) => action.do === "renew");
   assert.equal(renewsAfter(during(swapping)), false);
-  assert.equal(renewsAfter(during(swapping), idle), true);
+  assert.equal(renewsAfter(during(swapping), view()), true);
+  const sealing: Parts = { epoch: { phase: "sealing", primary: null } };
+  assert.equal(renewsAfter(during(swapping, sealing)), false);
+  assert.equal(renewsAfter(during({ ...swapping, at: 2 }, sealing)), true);
+  assert.equal(renewsAfter(during(swapping, { epoch: { phase: "named" } })), true);
   const harmless: Partial<WorkflowRecord>[] = [
     { at: 0 },
     { acting: null },

@@ -28,7 +28,7 @@ import { hasLostSeal } from "./reverted.ts";
 import { SAFETY_RULES, type SafetyRules } from "./safety-rules.ts";
 import type { FailoverAction, FailoverDecision, FailoverEvent, FailoverState } from "./site-state.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
-import { isBeingDeposed } from "./workflows/deposed-primary.ts";
+import { mustYieldLease } from "./workflows/yield-lease.ts";
 import { isLogPrefix } from "./choose-primary.ts";
 import { linkTimeoutMs, renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
@@ -145,7 +145,7 @@ const HANDLERS: { readonly [K in FailoverEvent["kind"]]: Handler<K> } = {
     return decision({ ...state, leaseSighting: { ...leaseSighting, silentSinceMs } });
   },
   tick: (rules, state, _event, nowMs) => {
-    const renewalDecision = isBeingDeposed(state)
+    const renewalDecision = mustYieldLease(state)
       ? decision(state)
       : withHolderDecision(state, tickLeaseHolder(state.holder, holderContext(rules, state, nowMs)));
     const swapDecision = nextSwap(rules, renewalDecision.state, nowMs, false);
