@@ -95,7 +95,7 @@ async function drive({
     assessLoss: (): Promise<typeof LOSS> => assessLoss(shared.clock.sleep),
     isResponding: async (site: string) => running.includes(site),
     respondingSites: async () => running,
-    unpromotableSites: async () => more.unpromotable ?? [],
+    brokenSites: async () => more.unpromotable ?? [],
     replicationObstacle: async () => null,
     isAnySiteReplaying: async () => more.isReplaying ?? false,
   };

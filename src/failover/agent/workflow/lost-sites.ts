@@ -13,8 +13,8 @@ export interface LostSitesContext {
   readonly decisions: Pick<DecisionLoop, "state">;
   /** The data sites whose agents respond, including this one. */
   readonly respondingSites: () => Promise<readonly string[]>;
-  /** The sites that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
-  readonly unpromotableSites: () => Promise<readonly string[]>;
+  /** The sites whose database is unresponsive, or that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
+  readonly brokenSites: () => Promise<readonly string[]>;
   /** Whether some site has a backlog to replay before it can seal, and is making progress. */
   readonly isAnySiteReplaying: () => Promise<boolean>;
   /** Returns null if no estimate is possible now. */
@@ -52,7 +52,7 @@ export function lostSitesCheck(
           waitMs: CONFIRM_MS,
         };
       if (await context.isAnySiteReplaying()) return null;
-      const broken = await context.unpromotableSites();
+      const broken = await context.brokenSites();
       if (
         whenReplicaLostNow(state) === "block" &&
         standbys.filter((name) => !broken.includes(name)).length < acknowledgements
@@ -87,3 +87,9 @@ export function lostSitesCheck(
     return clock.nowMs() - first.atMs >= finding.waitMs ? finding.reason : null;
   };
 }
+
+/** Whether a database runs, but does not answer. One that is stopped for a clone or a rewind is making progress. */
+export const isUnresponsive = (member: {
+  readonly pid: number | null;
+  readonly observed: { readonly kind: string };
+}): boolean => member.pid !== null && member.observed.kind === "unknown";

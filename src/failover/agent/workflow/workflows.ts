@@ -26,6 +26,7 @@ import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
 import { switchoverObstacles, type WantedStandbys } from "./switchover-obstacles.ts";
 import { createUnfence } from "./unfence.ts";
+import { isUnresponsive } from "./lost-sites.ts";
 import { driveWorkflows } from "./driver.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
@@ -270,10 +271,16 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           site,
           ...(await statuses()).flatMap(({ peer, status }) => (typeof status === "string" ? [] : peer.name)),
         ],
-        unpromotableSites: async () => [
-          ...(decisions.state().member.promotionLimit === "unpromotable" ? [site] : []),
+        brokenSites: async () => [
+          ...(decisions.state().member.promotionLimit === "unpromotable" ||
+          isUnresponsive({ pid: options.member.pid(), observed: options.observed() })
+            ? [site]
+            : []),
           ...(await statuses()).flatMap(({ peer, status }) =>
-            typeof status !== "string" && status.recovery?.unpromotable === true ? peer.name : [],
+            typeof status !== "string" &&
+            (status.recovery?.unpromotable === true || isUnresponsive(status.member))
+              ? peer.name
+              : [],
           ),
         ],
         switchoverDelayReason,
