@@ -111,6 +111,16 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     );
   }
 
+  /** A primary whose database hangs keeps holding the lease, and only stops renewing it. */
+  function hasPrimaryFailed(): boolean {
+    const { holder, settings } = decisions.state();
+    if (holder.kind !== "holding") return true;
+    const { proofOfLifeMs, silenceMs } = settings.timings;
+    return (
+      holder.lastCommitAtMs !== null && clock.nowMs() - holder.lastCommitAtMs > proofOfLifeMs + silenceMs
+    );
+  }
+
   /** Builds a performer for a step that the agents' state machines perform together, and that is only observed here. */
   const passiveStep = (describe: (workflow: WorkflowRecord, state: FailoverState) => string | null) => {
     const proofOf = (workflow: WorkflowRecord, state: FailoverState): StepProof | null => {
@@ -181,7 +191,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         if (refusal !== null) return { refused: refusal };
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
         const outcome = await runUntilObsolete(
-          () => decisions.state().holder.kind !== "holding",
+          hasPrimaryFailed,
           {
             clock,
             intervalMs: HANDOVER_POLL_MS,
