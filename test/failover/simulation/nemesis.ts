@@ -1,5 +1,5 @@
 // Chooses faults and commands, their targets and their timing. Many strike just after a step of the protocol, at the site
-// that took it, because races hide there.
+// that took it, because races hide there. A run is either a random mix, or one incident whose recovery is disturbed.
 import { type Cluster, type Site } from "./cluster.ts";
 import { raftAt } from "./fakes/store-server.ts";
 import { type FaultName, FAULTS, type Heal, SITE_FAULTS } from "./faults.ts";
@@ -20,28 +20,40 @@ export interface NemesisOptions {
   readonly oracle: Oracle;
   readonly operator: Operator;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Resolves to the site of one of the next milestones, or to null after `ms`. */
-  readonly nextMilestone: (ms: number) => Promise<Site | null>;
+  /** Resolves to the site of the next milestone of that kind, or of one of the next few, or to null after `ms`. */
+  readonly nextMilestone: (ms: number, kind?: RegExp) => Promise<Site | null>;
+}
+
+export interface Injection {
+  readonly faults: readonly InjectedFault[];
+  /** The exit code of a `failover --allow-data-loss`, if it was the only command and no fault has begun or ended since. */
+  readonly undisturbedFailover: Promise<number> | null;
 }
 
 const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
 const SITE_FAULT_NAMES = Object.keys(SITE_FAULTS) as FaultName[];
 const LASTING_FAULT_NAMES: readonly FaultName[] = [...SITE_FAULT_NAMES, "paused database", "paused agent"];
 const STEPS_MAX = 7;
+/** The stages of a recovery. Each is chosen equally often, however few milestones it has. */
+const RECOVERY_STAGES = [
+  /"step":"judge-loss"/,
+  /"phase":"sealing"/,
+  /"phase":"named"/,
+  /^fence-opened/,
+  /is the source of/,
+];
 
 /** Resolves when only the lasting faults are left. */
-export async function injectFaults({
-  cluster,
-  oracle,
-  operator,
-  sleep,
-  nextMilestone,
-}: NemesisOptions): Promise<InjectedFault[]> {
+export async function injectFaults(
+  { cluster, oracle, operator, sleep, nextMilestone }: NemesisOptions,
+  style: "mix" | "incident",
+): Promise<Injection> {
   const { world, sites, scenario } = cluster;
   const { random } = world;
   const dataSites = sites.filter(({ isWitness }) => !isWitness);
   const faults: InjectedFault[] = [];
   const healed: Promise<void>[] = [];
+  let undisturbedFailover: Injection["undisturbedFailover"] = null;
   const primary = () => oracle.openings.at(-1)?.site ?? random.pick(dataSites);
   const storeLeader = () =>
     sites.find(
@@ -49,7 +61,7 @@ export async function injectFaults({
         raftAt(machine) !== undefined && raftAt(machine)?.leader() === raftAt(machine)?.files.id,
     );
 
-  function inject(name: FaultName, site: Site, isLasting: boolean): void {
+  function inject(name: FaultName, site: Site, isLasting: boolean, minMs = 0): void {
     world.trace("fault", `${name} at ${site.name}${isLasting ? ", lasting" : ""}`);
     let end: Heal | null = FAULTS[name](site, cluster);
     const heal = () => {
@@ -58,7 +70,7 @@ export async function injectFaults({
       end = null;
     };
     faults.push({ name, site, isLasting, heal });
-    if (!isLasting) healed.push(sleep(random.below(random.pick([700, 2_500, 6_000]))).then(heal));
+    if (!isLasting) healed.push(sleep(minMs + random.below(random.pick([700, 2_500, 6_000]))).then(heal));
   }
 
   function injectAny(site: Site, lastingShare: number): void {
@@ -87,30 +99,69 @@ export async function injectFaults({
     ]);
   }
 
-  // Each run has its own mix, which finds more than one average mix would.
-  const commandShare = random.pick([0, 0.25, 0.5]);
-  const lastingShare = random.pick([0, 0.15, 0.4]);
-  const stepCount = 1 + random.below(STEPS_MAX);
-  for (let step = 0; step < stepCount; step += 1) {
-    const milestoneSite = step > 0 && random.below(3) > 0 ? await nextMilestone(6_000) : null;
-    await sleep(random.below(milestoneSite === null ? random.pick([300, 3_000]) : random.pick([1, 20, 200])));
-    if (random.next() < commandShare) {
-      const request = chooseRequest();
-      void operator.run(request);
-      if (random.below(4) === 0) void sleep(random.below(500)).then(() => operator.run(request));
-    } else {
-      const site =
-        random.pick([milestoneSite, milestoneSite, primary(), primary(), storeLeader() ?? null, null]) ??
-        random.pick(sites);
-      injectAny(site, lastingShare);
+  async function injectMix(): Promise<void> {
+    // Each run has its own mix, which finds more than one average mix would.
+    const commandShare = random.pick([0, 0.25, 0.5]);
+    const lastingShare = random.pick([0, 0.15, 0.4]);
+    const stepCount = 1 + random.below(STEPS_MAX);
+    for (let step = 0; step < stepCount; step += 1) {
+      const milestoneSite = step > 0 && random.below(3) > 0 ? await nextMilestone(6_000) : null;
+      await sleep(
+        random.below(milestoneSite === null ? random.pick([300, 3_000]) : random.pick([1, 20, 200])),
+      );
+      if (random.next() < commandShare) {
+        const request = chooseRequest();
+        void operator.run(request);
+        if (random.below(4) === 0) void sleep(random.below(500)).then(() => operator.run(request));
+      } else {
+        const site =
+          random.pick([milestoneSite, milestoneSite, primary(), primary(), storeLeader() ?? null, null]) ??
+          random.pick(sites);
+        injectAny(site, lastingShare);
+      }
+      if (random.below(2) === 0) void sleep(random.below(2_000)).then(operator.status);
     }
-    if (random.below(2) === 0) void sleep(random.below(2_000)).then(operator.status);
   }
-  await Promise.all(healed);
-  // A disaster takes the store's quorum, and calls for a forced recovery.
-  if (random.below(10) === 0) {
+
+  /** The primary fails, perhaps with another site. An operator may react at once, and another fault may hit the recovery. */
+  async function injectIncident(): Promise<void> {
+    await sleep(random.below(1_000));
+    const failed = primary();
+    const standbys = dataSites.filter((each) => each !== failed);
+    // Half of the later faults leave the agent running, so that the site responds but makes no progress.
+    const laterFault = () => (random.below(2) === 0 ? "paused database" : random.pick(LASTING_FAULT_NAMES));
+    const isLasting = random.below(2) === 0;
+    inject(random.pick(LASTING_FAULT_NAMES), failed, isLasting, 2_000);
+    const hasSecondFault = isLasting && random.below(2) === 0;
+    if (hasSecondFault) inject(laterFault(), random.pick(standbys), true);
+    const failover =
+      isLasting && random.below(4) > 0
+        ? sleep(random.below(random.pick([100, 1_500]))).then(() =>
+            operator.run({ kind: "failover", allowDataLoss: true, to: random.pick(standbys).name }),
+          )
+        : null;
+    const site = hasSecondFault ? null : await nextMilestone(10_000, random.pick(RECOVERY_STAGES));
+    if (site === null) {
+      undisturbedFailover = failover;
+      // The command must have begun before the run goes on.
+      return await sleep(1_500);
+    }
+    await sleep(random.below(random.pick([1, 20, 200])));
+    inject(laterFault(), random.pick([site, site, random.pick(standbys)]), true);
+    await sleep(1_500);
+  }
+
+  // A disaster takes the store's quorum, and calls for a forced recovery. All other sites return together afterwards.
+  function injectDisaster(): void {
     const survivor = random.pick(dataSites);
     for (const site of sites) if (site !== survivor) inject("power loss", site, true);
   }
-  return faults;
+
+  if (style === "mix") await injectMix();
+  // The more sites return, the more their joins can interfere.
+  else if (random.below(12) < sites.length - 1) injectDisaster();
+  else await injectIncident();
+  await Promise.all(healed);
+  if (style === "mix" && random.below(10) === 0) injectDisaster();
+  return { faults, undisturbedFailover };
 }

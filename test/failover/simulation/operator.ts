@@ -37,7 +37,7 @@ export interface Operator {
 }
 
 const STATUS_TIMEOUT_MS = 3_000;
-const REFUSED = 4;
+export const REFUSED = 4;
 
 export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate): Operator {
   const { world, scenario } = cluster;

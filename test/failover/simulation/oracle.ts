@@ -1,5 +1,6 @@
 // Checks safety against what the fakes really did. It reads no state of an agent, and uses none of the production rules.
 import type { AgentHistoryEntry } from "../../../src/core/api/agent-workflows.ts";
+import type { WorkflowRecord } from "../../../src/failover/state-machine/workflows/advance.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import type { StoreSwap } from "../../../src/failover/store/contract.ts";
 import { MEMBER_DIRECTORY, type Site, STORE_DIRECTORY } from "./cluster.ts";
@@ -41,6 +42,8 @@ export interface Oracle {
   checkHistory(items: readonly AgentHistoryEntry[]): void;
   /** Whether the store has recorded that a workflow of this requester was carried out. */
   wasCarriedOut(requester: string): boolean;
+  /** Whether a workflow has ended that knew that the remaining sites might lack writes. */
+  hasEstimatedLoss(): boolean;
   checkFinalData(): void;
 }
 
@@ -58,6 +61,7 @@ export function newOracle(
   const openings: Opening[] = [];
   const storeIds: string[] = [];
   const carriedOut = new Set<string>();
+  let hasEstimatedLoss = false;
   let acknowledged: AcknowledgedWrite[] = [];
   let acceptances: { hasEnded: boolean }[] = [];
   let [acknowledgedAtMs, acknowledgedCount, acknowledgedEpoch, lastGeneration] = [
@@ -165,7 +169,8 @@ export function newOracle(
     onSwapped({ write }) {
       for (const { key, value } of write) {
         if (value === null || !key.startsWith("flows/")) continue;
-        const { requestedBy, ended } = JSON.parse(value) as { requestedBy: string; ended: string | null };
+        const { requestedBy, ended, proofs } = JSON.parse(value) as WorkflowRecord;
+        hasEstimatedLoss ||= proofs.some(({ loss }) => loss?.complete === false);
         if (ended === "done") carriedOut.add(requestedBy);
       }
     },
@@ -180,6 +185,7 @@ export function newOracle(
     checkStatus,
     checkHistory,
     wasCarriedOut: (requester) => carriedOut.has(requester),
+    hasEstimatedLoss: () => hasEstimatedLoss,
     checkFinalData() {
       const settledMs = time.nowMs() - RPO_MS;
       for (const site of sitesOf()) {

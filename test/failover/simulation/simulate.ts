@@ -7,10 +7,11 @@ import type { WorkloadStatus } from "../../../src/failover/status/workload-statu
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
 import { type Cluster, type Site, startCluster } from "./cluster.ts";
+import { databaseAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { SITE_FAULTS } from "./faults.ts";
-import { type InjectedFault, injectFaults, type NemesisOptions } from "./nemesis.ts";
-import { newOperator } from "./operator.ts";
+import { type InjectedFault, injectFaults, type Injection, type NemesisOptions } from "./nemesis.ts";
+import { newOperator, REFUSED } from "./operator.ts";
 import { newOracle, type Violate } from "./oracle.ts";
 import { chooseScenario, type Scenario } from "./scenario.ts";
 
@@ -138,13 +139,28 @@ function isSurvivable({ cluster, operator }: Run, faults: readonly InjectedFault
     acknowledgements > 0 &&
     whenReplicaLost !== "continue" &&
     new Set(lasting.map(({ site }) => site)).size === 1 &&
-    lasting.some(({ name }) => name in SITE_FAULTS) &&
     !hasLostDisk(faults) &&
     operator.requests.every(({ kind }) => kind !== "pause" && kind !== "fence")
   );
 }
 
-async function endureLastingFaults(run: Run, faults: readonly InjectedFault[]): Promise<void> {
+/**
+ * With a quorum in the store and a sound standby, a failover that has accepted a loss is either refused or promotes a site.
+ * An estimate from just before a hang was noticed finds no loss to accept, and the command then rightly asks to be repeated.
+ */
+async function expectPromotion(
+  run: Run,
+  failover: Promise<number>,
+  survivors: readonly Site[],
+): Promise<void> {
+  await expectCommandsToReturn(run);
+  const exitCode = await failover;
+  const isPromoted = survivors.some(({ machine }) => databaseAt(machine)?.isPrimary() === true);
+  if (run.oracle.hasEstimatedLoss() && exitCode !== 0 && exitCode !== REFUSED && !isPromoted)
+    run.violate("failover fails", `it accepted a loss, but exited with ${exitCode} and promoted no site`);
+}
+
+async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: Injection): Promise<void> {
   const { cluster, operator } = run;
   const lasting = faults.filter(({ isLasting }) => isLasting);
   const survivors = cluster.sites.filter((site) => lasting.every((fault) => fault.site !== site));
@@ -156,6 +172,7 @@ async function endureLastingFaults(run: Run, faults: readonly InjectedFault[]): 
   if (isSurvivable(run, faults)) await expectService(run, "after the loss of one site");
   const isServing = await servesWithin(run, cluster.world.random.below(PATIENCE_MS));
   if (2 * voters.length > cluster.sites.length) {
+    if (undisturbedFailover !== null) await expectPromotion(run, undisturbedFailover, survivors);
     if (!isServing) void operator.run({ kind: "failover", allowDataLoss: true });
     // A member without data, or one that has yet to join, has no vote.
     if (!hasLostDisk(faults)) await expectCommandsToReturn(run);
@@ -183,18 +200,20 @@ async function recover(run: Run, faults: readonly InjectedFault[]): Promise<void
       await operator.run({ kind: "failover", allowDataLoss: mayLackWrites });
 }
 
-async function runPhases(run: Run): Promise<void> {
+async function runPhases(run: Run, seed: number): Promise<void> {
   const { cluster, oracle, operator } = run;
   const { random, trace } = cluster.world;
   await expectService(run, "after the first start");
   await expectHealth(run, "after the first start");
-  if (random.below(8) === 0) {
+  const style = seed % 2 === 0 ? "mix" : "incident";
+  if (style === "mix" && random.below(8) === 0) {
     await expectSteadyState(run, 6_000);
     await expectSwitchover(run);
   } else {
-    const faults = await injectFaults(run);
+    const injection = await injectFaults(run, style);
+    const { faults } = injection;
     trace("run", "only the lasting faults remain");
-    await endureLastingFaults(run, faults);
+    await endureLastingFaults(run, injection);
     for (const { heal } of faults) heal();
     trace("run", "all faults have ended");
     await recover(run, faults);
@@ -220,7 +239,7 @@ export async function simulate(seed: number): Promise<SimulationResult> {
   const scenario = chooseScenario(random);
   const trace = [`seed ${seed}: ${scenario.description}`];
   const ended = Promise.withResolvers<SimulationResult["violation"]>();
-  let onMilestone: ((site: string) => void) | null = null;
+  let onMilestone: ((site: string, message: string) => void) | null = null;
   const world: World = {
     time,
     random,
@@ -228,7 +247,7 @@ export async function simulate(seed: number): Promise<SimulationResult> {
       void trace.push(`${(time.nowMs() / 1_000).toFixed(3).padStart(8)} ${source.padEnd(10)} ${message}`),
     milestone(site, message) {
       world.trace(site, message);
-      onMilestone?.(site);
+      onMilestone?.(site, message);
     },
   };
   const violate: Violate = (rule, detail) => {
@@ -240,12 +259,13 @@ export async function simulate(seed: number): Promise<SimulationResult> {
     violate("crash", cause instanceof Error ? String(cause.stack) : String(cause));
   const oracle = newOracle(world, scenario, () => cluster.sites, violate);
   const cluster: Cluster = startCluster(world, scenario, { ...oracle, onCrash });
-  const nextMilestone = (ms: number) =>
+  const nextMilestone = (ms: number, kind?: RegExp) =>
     new Promise<Site | null>((resolve) => {
-      let skippedCount = random.below(random.pick([2, 8, 24]));
+      let skippedCount = kind === undefined ? random.below(random.pick([2, 8, 24])) : 0;
       time.after(ms, () => resolve(null));
-      onMilestone = (name) => {
-        // The fakes report milestones from quiet timers. Their own are rare, so none is skipped.
+      onMilestone = (name, message) => {
+        if (kind?.test(message) === false) return;
+        // The fakes report milestones from quiet timers, which must not settle a promise.
         skippedCount -= 1;
         if (skippedCount < 0)
           time.after(0, () => resolve(cluster.sites.find((site) => site.name === name) ?? null));
@@ -259,7 +279,7 @@ export async function simulate(seed: number): Promise<SimulationResult> {
 
   process.on("unhandledRejection", onCrash);
   const operator = newOperator(cluster, oracle, violate);
-  runPhases({ cluster, oracle, operator, violate, nextMilestone, sleep: clockOn(time).sleep }).then(
+  runPhases({ cluster, oracle, operator, violate, nextMilestone, sleep: clockOn(time).sleep }, seed).then(
     () => ended.resolve(null),
     onCrash,
   );

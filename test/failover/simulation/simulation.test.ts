@@ -2,9 +2,13 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { PLANTED_BUGS } from "./planted-bugs.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
-const SEEDS = Array.from({ length: 30 }, (_, index) => index + 1);
+const SEEDS = new Set([
+  ...Array.from({ length: 100 }, (_, index) => index + 1),
+  ...Object.values(PLANTED_BUGS).flatMap(({ seeds }) => seeds),
+]);
 
 for (const seed of SEEDS)
   test(`seed ${seed} violates neither safety nor liveness`, async () => {

@@ -1,0 +1,66 @@
+// Bugs that Outlast once had, each as a change to today's source, with a seed that finds it. simulation.test.ts runs those
+// seeds on the unchanged source, and find-planted-bug.ts shows that they still find their bugs.
+export interface PlantedBug {
+  readonly seeds: readonly number[];
+  /** Each text must occur once in its file, which is relative to `src/`. */
+  readonly edits: readonly (readonly [file: string, text: string, replacement: string])[];
+}
+
+const FAILOVER_STEPS = "failover/agent/workflow/failover-steps.ts";
+
+export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
+  /** `failover --depose-primary` always lost to the renewals of a distant primary. */
+  "endless-deposition": {
+    seeds: [46, 74, 86],
+    edits: [
+      ["failover/state-machine/decide.ts", "mustYieldLease(state)", "false"],
+      [FAILOVER_STEPS, "await isPrimaryServing(decisions.state, clock, signal)", "false"],
+    ],
+  },
+  /** With two data sites, nobody finished a switchover whose target was silent. */
+  "orphaned-switchover": {
+    seeds: [82],
+    edits: [
+      [
+        "failover/state-machine/workflows/orphaned-step.ts",
+        'if (record.request.kind !== "failover" || !isServing)',
+        'if (record.request.kind !== "failover") return "wait"; if (!isServing)',
+      ],
+    ],
+  },
+  /** The restart of a failover always lost to the renewals of its distant leader. */
+  "endless-restart": {
+    seeds: [251],
+    edits: [["failover/state-machine/workflows/yield-lease.ts", 'epochRecord.phase === "sealing"', "false"]],
+  },
+  /** A failover waited ten minutes for a standby whose database hung. */
+  "hung-standby": {
+    seeds: [189, 235, 243, 323],
+    edits: [["failover/agent/workflow/lost-sites.ts", "member.pid !== null", "false"]],
+  },
+  /** A switchover waited an hour for the checkpoint of a database that hung, and blocked the failover. */
+  "hung-checkpoint": {
+    seeds: [198],
+    edits: [["failover/agent/workflow/step-performers.ts", "holder.lastCommitAtMs !== null", "false"]],
+  },
+  /** Two agents took a slow step over from each other for ever (b7769385). */
+  "discarded-step": {
+    seeds: [105],
+    edits: [["failover/agent/workflow/driver.ts", "workflow = afterTakeover(workflow, step);", ""]],
+  },
+  /** A failover that accepted a loss took an automatic epoch for its own (f6948375). */
+  "foreign-epoch": {
+    seeds: [301],
+    edits: [[FAILOVER_STEPS, 'return !complete && epochRecord?.phase === "sealing"', "return false"]],
+  },
+  /** A rewind from a source that hangs outlasted the failover (30d9e5a5). */
+  "endless-rewind": {
+    seeds: [93],
+    edits: [["failover/agent/standby/attach.ts", "hasNewerEpoch,", "() => false,"]],
+  },
+  /** Two sites joined a store of two voters at once, and took its quorum (2f23e0ae). */
+  "concurrent-joins": {
+    seeds: [11],
+    edits: [["engines/etcd/cluster/membership.ts", ".length <= siteCount / 2", ".length === 1"]],
+  },
+};
