@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { StoreClient } from "../store/client.ts";
 import { withLeaseExtended } from "./lease-extension.ts";
 
 const HANDOVER_MS = 2_000;
 
-/** Returns the times at which the store renewed the lease. Only the extension's sleeps advance the clock. */
+/** Returns the times at which the store renewed the lease. */
 async function renewalsWith(silentMembers: readonly number[]): Promise<number[]> {
-  let [nowMs, revision] = [0, 1];
+  const clock = virtualClock();
+  let revision = 1;
   const renewals: number[] = [];
-  const handover = Promise.withResolvers<void>();
   const state = {
     site: "paris",
     holder: { kind: "releasing", epoch: 1 },
@@ -24,14 +24,7 @@ async function renewalsWith(silentMembers: readonly number[]): Promise<number[]>
     authors: { renewals: "paris" },
     decisions: { state: () => state },
     signal: new AbortController().signal,
-    clock: {
-      nowMs: () => nowMs,
-      async sleep(ms: number) {
-        await setImmediate();
-        nowMs += ms;
-        if (nowMs >= HANDOVER_MS) handover.resolve();
-      },
-    },
+    clock,
     storeClient: {
       async attempt(...[, , { compare }, memberIndex, deadline]: Parameters<StoreClient["attempt"]>) {
         if (silentMembers.includes(memberIndex % 3)) {
@@ -39,12 +32,12 @@ async function renewalsWith(silentMembers: readonly number[]): Promise<number[]>
           return { kind: "unknown" };
         }
         assert.equal(compare[0]?.revision, revision);
-        renewals.push(nowMs);
+        renewals.push(clock.nowMs());
         return { kind: "swapped", revision: (revision += 1) };
       },
     },
   };
-  await withLeaseExtended(context as never, () => handover.promise);
+  await withLeaseExtended(context as never, () => clock.sleep(HANDOVER_MS));
   return renewals.filter((atMs) => atMs < HANDOVER_MS);
 }
 

@@ -14,6 +14,7 @@ import { MEMBER_DOWN } from "../member/report.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { TWO_SITES_MANUAL, testClusterView } from "../../state-machine/test-records.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 const first = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS);
 assert.ok(first.lease !== undefined && first.epoch !== undefined && first.opened !== undefined);
@@ -47,16 +48,14 @@ function rig(
   judgements: readonly (LossAssessment | null)[],
   onSleep: (requestCount: number) => ClusterView | null = () => null,
 ) {
-  let nowMs = 0;
   let requestCount = 0;
   const swaps: Extract<FailoverAction, { do: "swap" }>["swap"][] = [];
   const left = [...judgements];
+  const time = virtualClock();
   const clock: Clock = {
-    nowNs: () => BigInt(nowMs) * 1_000_000n,
-    nowMs: () => nowMs,
-    wall: () => "2026-11-22T10:00:00.000Z",
-    sleep: async (ms) => {
-      nowMs += ms;
+    ...time,
+    sleep: async (ms, signal) => {
+      await time.sleep(ms, signal);
       const view = onSleep((requestCount += 1));
       if (view !== null) decisions.dispatch({ kind: "store-read", view, minimumRevision: 0 });
     },

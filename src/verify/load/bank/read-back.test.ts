@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Operation } from "../../../core/history.ts";
 import { done } from "../../../core/outcome.ts";
 import type { ShardedBank } from "../../../engines/contracts/sharded-bank.ts";
-import { systemClock } from "../../../platform/runtime/clock.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 import { readBackBank } from "./read-back.ts";
 
 /** Reads back a bank whose first snapshots lack the last entry. The read-back is interrupted after five attempts. */
@@ -23,7 +23,7 @@ async function readBack(staleReads: number) {
     },
   };
   const history = { append: (operation: Operation) => void operations.push(operation) };
-  const clock = { ...systemClock, sleep: () => Promise.resolve() };
+  const clock = virtualClock();
   const options = { bank, shards: ["s1", "s2"], history, nowNs: () => 0, withinMs: 60_000, clock };
   return { missing: await readBackBank(options, stop.signal), operations };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentDrillResponse, AgentDrillRequest } from "../../../core/api/drill.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
+import { virtualClock } from "../../../../test/support/virtual-time.ts";
 import type { ExerciseMarker } from "../external/exercise.ts";
 import { isolationExercise } from "./isolation.ts";
 
@@ -18,28 +18,19 @@ interface Around {
 
 /** Runs a drill with phases of 2 s, 20 s and 3 s on a virtual clock that advances only during waits. */
 async function drilled({ failedFromMs, answer = () => undefined, interruptAtMs, refuses }: Around) {
-  let nowMs = 0;
+  const clock = virtualClock();
   let cutAtMs = Number.POSITIVE_INFINITY;
   let phase: AgentDrillResponse["phase"] = "reserved";
   const interruption = new AbortController();
   const requests: string[] = [];
   const markers: string[] = [];
-  const clock: Clock = {
-    nowNs: () => BigInt(Math.round(nowMs * 1e6)),
-    nowMs: () => nowMs,
-    wall: () => "",
-    sleep: async (ms, signal) => {
-      if (signal?.aborted === true) return;
-      nowMs += ms;
-      if (interruptAtMs !== undefined && nowMs >= interruptAtMs) interruption.abort();
-    },
-  };
+  if (interruptAtMs !== undefined) clock.setTimer(interruptAtMs, () => interruption.abort());
   const connection = {
     send: async ({ do: word }: AgentDrillRequest): Promise<AgentDrillResponse> => {
-      if (word !== "stay") requests.push(`${word} at ${nowMs}`);
-      const other = answer(word, nowMs);
+      if (word !== "stay") requests.push(`${word} at ${clock.nowMs()}`);
+      const other = answer(word, clock.nowMs());
       if (other === "silent") throw new Error("no answer");
-      if (word === "cut") [phase, cutAtMs] = ["cut", nowMs];
+      if (word === "cut") [phase, cutAtMs] = ["cut", clock.nowMs()];
       return { site: "paris", phase: other ?? phase, dropped: 0 };
     },
     [Symbol.dispose]: () => void requests.push("closed"),
@@ -52,14 +43,14 @@ async function drilled({ failedFromMs, answer = () => undefined, interruptAtMs, 
       if (refuses !== undefined) throw new Error(refuses);
     },
     failedClientTimeMs: 5_000,
-    downtimeMs: () => (failedFromMs === undefined ? 0 : Math.max(0, nowMs - cutAtMs - failedFromMs)),
+    downtimeMs: () => (failedFromMs === undefined ? 0 : Math.max(0, clock.nowMs() - cutAtMs - failedFromMs)),
     isHealthy: async () => true,
     clock,
     onProgress: () => undefined,
   });
   const onMarker = ({ kind, atNs }: ExerciseMarker) => void markers.push(`${kind} at ${Number(atNs) / 1e6}`);
   const error = await fault.run(onMarker, "", interruption.signal).catch(String);
-  return { requests, markers, error, early: fault.endedEarly(), endMs: nowMs };
+  return { requests, markers, error, early: fault.endedEarly(), endMs: clock.nowMs() };
 }
 
 test("the site is isolated, held and healed, and the connection is closed", async () => {
@@ -77,8 +68,8 @@ test("the isolation ends when client downtime reaches the plan's budget", async 
 
 test("an interruption heals at once", async () => {
   const { requests, markers } = await drilled({ interruptAtMs: 6_050 });
-  assert.deepEqual(markers, ["fault at 2000", "heal at 6100"]);
-  assert.deepEqual(requests.slice(1), ["heal at 6100", "closed"]);
+  assert.deepEqual(markers, ["fault at 2000", "heal at 6050"]);
+  assert.deepEqual(requests.slice(1), ["heal at 6050", "closed"]);
 });
 
 test("a partition that healed itself is dated to when it was last seen, whichever request detects it", async () => {
