@@ -43,6 +43,14 @@ export async function runCommitProbes({
   };
   await Promise.all([
     repeat(INTERVAL_MS, async (timeoutSignal) => {
+      // The opening counts as the first commit. Otherwise a database that hangs before one would keep its lease for ever.
+      const { holder, view } = decisions.state();
+      if (
+        holder.kind === "holding" &&
+        holder.lastCommitAtMs === null &&
+        view?.epoch?.value.phase === "opened"
+      )
+        decisions.dispatch({ kind: "committed", syncCommitAgeMs: holder.syncCommitAgeMs });
       const commit = await member.perform({ kind: "commit", acknowledged: "here" }, timeoutSignal);
       if (commit.kind === "done") decisions.dispatch({ kind: "committed", syncCommitAgeMs: syncAgeMs() });
     }),
