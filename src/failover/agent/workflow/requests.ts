@@ -29,6 +29,7 @@ import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { newWorkflowId, type WorkflowStore } from "./store.ts";
 import type { FailoverPolicy } from "../loop/policy.ts";
 import type { WorkflowResponse, WorkflowRequestBody } from "../../../core/api/agent-workflows.ts";
+import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import { diskRefusal } from "../readiness/write-failures.ts";
 import { WRITE_UNCONFIRMED } from "../store/client.ts";
 
@@ -51,6 +52,7 @@ export interface WorkflowRequestsOptions {
   readonly signal: AbortSignal;
 }
 
+const VIEW_AGE_MAX_MS = 5_000;
 const REQUIRE_STANDBY: ReadonlySet<string> = new Set(["switchover", "failback", "reinitialise"]);
 
 /** The site that a step is waiting for. Steps that involve every site, or none, name none. */
@@ -255,7 +257,12 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       );
     },
     async read(id) {
-      const running = decisions.state().view?.runningWorkflow?.value;
+      // An agent that has lost the store would report its last view for ever, and the command would ask no other.
+      const { view, storeReadAtMs, settings } = decisions.state();
+      const isCurrent =
+        storeReadAtMs !== null &&
+        clock.nowMs() - storeReadAtMs <= linkTimeoutMs(VIEW_AGE_MAX_MS, "storeRead", settings.timings);
+      const running = isCurrent ? view?.runningWorkflow?.value : undefined;
       const workflowRecord = running?.id === id ? running : await workflowStore.read(id, signal);
       return workflowRecord === null ? null : workflowResponseOf(workflowRecord);
     },
