@@ -43,6 +43,16 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seeds: [198],
     edits: [["failover/agent/workflow/step-performers.ts", "holder.lastCommitAtMs !== null", "false"]],
   },
+  /** A primary that hung before its first test commit kept its lease. */
+  "hung-at-opening": {
+    seeds: [93],
+    edits: [["failover/agent/member/commit-probe.ts", "holder.lastCommitAtMs === null", "false"]],
+  },
+  /** A partitioned agent reported for ever that an ended workflow was running. */
+  "outdated-progress": {
+    seeds: [554],
+    edits: [["failover/agent/workflow/requests.ts", "const running = isCurrent", "const running = true"]],
+  },
   /** Two agents took a slow step over from each other for ever (b7769385). */
   "discarded-step": {
     seeds: [105],
@@ -55,7 +65,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** A rewind from a source that hangs outlasted the failover (30d9e5a5). */
   "endless-rewind": {
-    seeds: [93],
+    seeds: [579],
     edits: [["failover/agent/standby/attach.ts", "hasNewerEpoch,", "() => false,"]],
   },
   /** Two sites joined a store of two voters at once, and took its quorum (2f23e0ae). */

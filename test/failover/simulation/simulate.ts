@@ -3,12 +3,14 @@
 //   bootstrap ─► faults and commands ─► only the lasting faults remain ─► all faults end ─► steady state
 //   healthy       safety, always         commands return; a promised       serves; healthy   no failover, no write gap
 //                                        failover happens
+import type { EpochRecord } from "../../../src/core/failover/epoch-records.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
 import { type Cluster, type Site, startCluster } from "./cluster.ts";
 import { databaseAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
+import { storeServerAt } from "./fakes/store-server.ts";
 import { SITE_FAULTS } from "./faults.ts";
 import { type InjectedFault, injectFaults, type Injection, type NemesisOptions } from "./nemesis.ts";
 import { newOperator, REFUSED } from "./operator.ts";
@@ -160,6 +162,21 @@ async function expectPromotion(
     run.violate("failover fails", `it accepted a loss, but exited with ${exitCode} and promoted no site`);
 }
 
+/** No agent abandons a promotion for being slow, so a database that hangs during its own needs `outlast fence`. */
+async function expectFailover(run: Run, lasting: readonly InjectedFault[]): Promise<void> {
+  if (await servesWithin(run, SERVES_WITHIN_MS)) return;
+  const site = lasting.find(({ name }) => name === "paused database")?.site;
+  const epoch = site && storeServerAt(site.machine)?.entries.get("state/epoch");
+  const { phase, primary } = JSON.parse(epoch?.value ?? "{}") as Partial<EpochRecord>;
+  if (site === undefined || phase !== "named" || primary !== site.name)
+    return run.violate(
+      "no service",
+      `no write succeeded within ${SERVES_WITHIN_MS} ms after the loss of one site`,
+    );
+  void run.operator.run({ kind: "fence", site: site.name });
+  await expectService(run, "after the site whose promotion hung was fenced");
+}
+
 async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: Injection): Promise<void> {
   const { cluster, operator } = run;
   const lasting = faults.filter(({ isLasting }) => isLasting);
@@ -169,7 +186,7 @@ async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: In
   );
   const survivor = survivors.find(({ isWitness }) => !isWitness);
   if (lasting.length === 0 || survivor === undefined) return;
-  if (isSurvivable(run, faults)) await expectService(run, "after the loss of one site");
+  if (isSurvivable(run, faults)) await expectFailover(run, lasting);
   const isServing = await servesWithin(run, cluster.world.random.below(PATIENCE_MS));
   if (2 * voters.length > cluster.sites.length) {
     if (undisturbedFailover !== null) await expectPromotion(run, undisturbedFailover, survivors);

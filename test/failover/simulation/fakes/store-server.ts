@@ -44,6 +44,8 @@ export const storeFilesAt = (machine: Machine, memberDirectory: string): RaftFil
   machine.files.get(filesPath(memberDirectory)) as RaftFiles<StoreSwap> | undefined;
 export const raftAt = (machine: Machine): StoreRaft | undefined =>
   machine.listeners.get(PORTS.storePeer) as StoreRaft | undefined;
+export const storeServerAt = (machine: Machine): StoreServer | undefined =>
+  machine.listeners.get(PORTS.storeClient) as StoreServer | undefined;
 
 function reachablePeer(network: Network, machine: Machine, address: string): StoreRaft | undefined {
   const peer = network.machineAt(address);
