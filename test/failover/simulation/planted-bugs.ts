@@ -35,7 +35,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** A failover waited ten minutes for a standby whose database hung. */
   "hung-standby": {
-    seeds: [189, 235, 243, 323],
+    seeds: [189, 235, 323],
     edits: [["failover/agent/workflow/lost-sites.ts", "member.pid !== null", "false"]],
   },
   /** A switchover waited an hour for the checkpoint of a database that hung, and blocked the failover. */

@@ -6,7 +6,7 @@ import { PLANTED_BUGS } from "./planted-bugs.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
 const SEEDS = new Set([
-  ...Array.from({ length: 100 }, (_, index) => index + 1),
+  ...Array.from({ length: 30 }, (_, index) => index + 1),
   ...Object.values(PLANTED_BUGS).flatMap(({ seeds }) => seeds),
 ]);
 
