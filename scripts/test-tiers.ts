@@ -101,6 +101,7 @@ const SIDE_BY_SIDE = [
     "checkers/slow/",
     "engines/postgresql/slow/versions",
     "failover/slow/simulation",
+    "failover/simulation/",
     "released/slow/commands",
     "released/slow/flags",
     "engines/redis/slow/",
