@@ -1,6 +1,6 @@
 // Tests that binlog which has reached the spool of a real MariaDB's archiver survives the server.
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { open, readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { holdsSpool } from "../../../../src/engines/backup/work-directory.ts";
@@ -239,8 +239,10 @@ for (const [name, settingsWith] of Object.entries(BINLOG_VARIANTS))
     });
     assert.equal(new Set(ends).size, TRANSACTIONS.length + 1);
     const bytes = await readFile(path);
+    // The file is overwritten in place, because ext4 flushes a file that is truncated and written again.
+    await using cut = await open(join(directory, "cut"), "wx");
     for (let length = ends[0] ?? 0; length <= bytes.length; length += 1) {
-      await writeFile(join(directory, "cut"), bytes.subarray(0, length));
+      await cut.write(bytes, 0, length, 0);
       const { end, state, gtids } = await findCompleteTransactions(join(directory, "cut"), signal);
       const last = ends.findLastIndex((each) => each <= length);
       assert.deepEqual([end, gtids.after], [ends[last], states[last]], `${length}`);

@@ -68,7 +68,7 @@ export async function findCompleteTransactions(
   async function readAtLeast(length: number): Promise<boolean> {
     signal.throwIfAborted();
     if (offset + length > size) return false;
-    const buffer = Buffer.allocUnsafe(Math.max(length, CHUNK_BYTES));
+    const buffer = Buffer.allocUnsafe(Math.max(length, Math.min(CHUNK_BYTES, size - offset)));
     unread = buffer.subarray(0, (await file.read(buffer, 0, buffer.length, offset)).bytesRead);
     return unread.length >= length;
   }
