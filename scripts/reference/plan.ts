@@ -41,7 +41,7 @@ plan.yaml:11:46 spec.links[1].roundTrip: expected a duration such as "10ms", got
 \`\`\`
 
 - Durations (\`250ms\`, \`5s\`, \`1m30s\`, \`2 min\`, \`1h\`, \`7d\`), percentages (\`0.1%\`), sizes (\`20GiB\`) and bandwidths (\`100Mbit/s\`) need a unit.
-- A file holds one plan. It may be JSON, use YAML merge keys (\`<<: *name\`), or be UTF-16 with a byte-order mark. The output of \`kubectl get\` is
+- A file holds one plan, in UTF-8. It may be JSON, or use YAML merge keys (\`<<: *name\`). The output of \`kubectl get\` is
   accepted too, including a list that contains exactly one plan.
 - Some keys have an older alias. Both spellings mean the same, and setting both is an error.
 - For completion in an editor, put \`# yaml-language-server: $schema=PATH/plan.schema.json\` on the first line. The

@@ -10,6 +10,7 @@ import fc from "fast-check";
 import { parse } from "yaml";
 import type { Plan } from "../core/plan/plan.ts";
 import { OutlastError } from "../core/outcome.ts";
+import { readApplicationFile } from "./application/read-file.ts";
 import { loadPlan } from "./load.ts";
 import { formatDurationMs, parseBandwidth, parseDurationMs, parseRatio } from "../core/text/units.ts";
 
@@ -49,7 +50,6 @@ const listed = (...items: unknown[]) =>
   JSON.stringify({ apiVersion: "v1", kind: "List", items, metadata: { resourceVersion: "" } }, null, 4);
 
 test("every supported file format gives the same plan", async () => {
-  const utf16 = Buffer.from(`\uFEFF${example}`, "utf16le");
   const [first, second] = [
     "{ between: [paris, frankfurt], roundTrip: 10ms }",
     "{ between: [paris, london], roundTrip: 10ms }",
@@ -57,8 +57,6 @@ test("every supported file format gives the same plan", async () => {
   assert.ok(example.includes(first) && example.includes(second));
   const forms: Readonly<Record<string, string | Uint8Array>> = {
     mark: `\uFEFF${example}`,
-    "utf-16le": utf16,
-    "utf-16be": Buffer.from(utf16).swap16(),
     windows: example.replaceAll("\n", "\r\n"),
     "--- at the end": `${example}---\n`,
     "... at the end": `${example}...\n`,
@@ -75,6 +73,18 @@ test("every supported file format gives the same plan", async () => {
     assert.deepEqual(await load(`${name}.yaml`, content), expected, name);
 });
 
+test("a plan or an application in another encoding is rejected with the cause", async () => {
+  const utf16 = Buffer.from(`\uFEFF${example}`, "utf16le");
+  const latin1 = Buffer.from(example.replace("name: frankfurt", "name: m\u00fcnchen"), "latin1");
+  for (const content of [utf16, Buffer.from(utf16).swap16(), latin1]) {
+    await assert.rejects(load("encoded.yaml", content), {
+      message: /^PLAN_INVALID .*UTF-16 or Latin-1.*save the file as UTF-8/,
+      exitCode: 2,
+    });
+    await assert.rejects(readApplicationFile(join(directory, "encoded.yaml")), /save the file as UTF-8/);
+  }
+});
+
 test("an unreadable file or another kind of object gives one error with its cause", async () => {
   const cases: readonly (readonly [string, string | Uint8Array, RegExp])[] = [
     [
@@ -83,11 +93,6 @@ test("an unreadable file or another kind of object gives one error with its caus
       /:9:1 .* indented with a tab/,
     ],
     ["utf-16 without a mark", Buffer.from(example, "utf16le"), /:1:1 .* save it as UTF-8/],
-    [
-      "a Windows code page",
-      Buffer.from(example.replace("name: frankfurt", "name: m\u00fcnchen"), "latin1"),
-      /:9:16 the file is not valid UTF-8 at this position/,
-    ],
     ["two plans", `${example}---\n${example}`, /:\d+:1 a second YAML document begins here/],
     [
       "another kind",

@@ -5,7 +5,8 @@ import type { Plan, RoutingPlan } from "../core/plan/plan.ts";
 import { isRecipePlan, type RecipePlan } from "../core/plan/recipe-plan.ts";
 import { errorMessage } from "../platform/runtime/error-message.ts";
 import { defaultCacheDirectory } from "../platform/runtime/files/cache-directory.ts";
-import { readText } from "../platform/runtime/files/files.ts";
+import { readOptionalUserText, readText } from "../platform/runtime/files/files.ts";
+import { InvalidUtf8Error } from "../platform/runtime/files/text-encoding.ts";
 import { type YamlFinding, formatYamlFinding } from "../platform/yaml/finding.ts";
 import {
   addressesByHost,
@@ -118,12 +119,14 @@ export async function checkRoutingPlan(path: string): Promise<RoutingPlan> {
   return plan;
 }
 
-/** Throws PLAN_NOT_FOUND (exit 2). */
+/** Throws PLAN_NOT_FOUND, or PLAN_INVALID if the file is not UTF-8 (exit 2). */
 export async function readPlanText(path: string): Promise<string> {
   let text: string | null;
   try {
-    text = await readText(path);
+    text = await readOptionalUserText(path);
   } catch (cause) {
+    if (cause instanceof InvalidUtf8Error)
+      throw definiteError("PLAN_INVALID", 2, cause.message, path, "convert the file with an editor or iconv");
     throw notFound(path, `cannot read the plan file: ${errorMessage(cause)}`, cause);
   }
   if (text === null) throw notFound(path, "the plan file does not exist");

@@ -59,16 +59,12 @@ test("every format yields the same history, as operations and as columns", async
     "list.edn": `(${EDN})\n`,
     "records.edn": EDN.replaceAll("{", "#jepsen.history.Op{"),
     "mark.edn": `\uFEFF${EDN}`,
-    "utf16le.edn": utf16(EDN, false),
-    "utf16be.edn": utf16(EDN, true),
     "windows.edn": EDN.replaceAll("\n", "\r\n"),
     "array.json": `[${AS_JSON.join(",\n ")}]\n`,
     "one-line.json": `[${AS_JSON.join(",")}]`,
     "lines.json": `${AS_JSON.join("\n")}\n`,
     "own.jsonl": own,
     "mark.jsonl": `\uFEFF${own}`,
-    "utf16le.jsonl": utf16(own, false),
-    "utf16be.jsonl": utf16(own, true),
     "windows.jsonl": own.replaceAll("\n", "\r\n"),
     "old-mac.jsonl": own.replaceAll("\n", "\r"),
     "blank.jsonl": own.replaceAll("\n", "\n  \n"),
@@ -111,7 +107,9 @@ test("a file that is not a history, or is incomplete, is rejected with the cause
     ],
     ["cut.json", `[${AS_JSON.join(",\n")}`, 4, /"\]" is missing/],
     ["headless.json", `[${OWN.slice(1).join(",")}]`, 1, /expected the header/],
-    ["half.jsonl", utf16(OWN.join("\n"), false).subarray(0, -1), 3, /UTF-16LE text is invalid or truncated/],
+    ["utf16le.edn", utf16(EDN, false), 1, /UTF-16.*save the file as UTF-8/],
+    ["utf16be.jsonl", utf16(OWN.join("\n"), true), 1, /UTF-16.*save the file as UTF-8/],
+    ["latin1.edn", Buffer.from(`\n; Zürich\n${EDN}`, "latin1"), 2, /Latin-1.*save the file as UTF-8/],
   ];
   for (const [name, content, line, pattern] of cases) {
     const path = await file(name, content);

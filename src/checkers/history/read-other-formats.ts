@@ -3,6 +3,7 @@
 // in chunks, because it can exceed the maximum string length.
 import type { History, HistoryHeader, HistoryMark, Operation } from "../../core/history.ts";
 import { readFirstChunk, readLineBatches } from "../../platform/runtime/files/line-files.ts";
+import { decodeLossy } from "../../platform/runtime/files/text-encoding.ts";
 import { type EdnSyntaxError, type EdnItem, ednReader } from "./jepsen/edn.ts";
 import { detectHistoryFormat } from "./file-format.ts";
 import { historyInvalid, lineRejecter } from "./errors.ts";
@@ -120,7 +121,7 @@ export async function readOtherFormat(
     throw historyInvalid(path, 1, message);
   };
   const beginning = await readFirstChunk(path, refuse);
-  const format = detectHistoryFormat(beginning.toString(), path);
+  const format = detectHistoryFormat(decodeLossy(beginning), path);
   if (format.kind === "lines") return null;
   if (format.kind === "refused") throw historyInvalid(path, 1, format.message, format.hint);
   return readItems(path, format.json, limits, onProgress);

@@ -30,7 +30,7 @@ import {
   writeJoinToken,
 } from "../../platform/certificates/token-directory.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { fileSize, readText } from "../../platform/runtime/files/files.ts";
+import { fileSize, readOptionalUserText, readText } from "../../platform/runtime/files/files.ts";
 import { INSTALL_PATHS, type InstallTarget } from "../systemd/layout.ts";
 import { accountIds, loadInstallRecord } from "../systemd/machine.ts";
 import { LAB_DIRECTORY } from "../../verify/lab/disks/disks.ts";
@@ -58,7 +58,7 @@ async function readGivenToken(
   { kind, name }: InstallTarget,
 ): Promise<JoinToken> {
   // The value is not quoted, because it may be the token itself.
-  const text = await orUnreadable(readText(path), "--join");
+  const text = await orUnreadable(readOptionalUserText(path), "--join");
   if (text === null)
     throw missingJoinToken(
       "the file does not exist",

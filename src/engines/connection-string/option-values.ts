@@ -1,8 +1,7 @@
 // Reads the values of connection options, and refuses those that are invalid or cannot be honoured.
-import { readFile } from "node:fs/promises";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
-import { stripBom } from "../../platform/runtime/files/text-encoding.ts";
+import { readUserText } from "../../platform/runtime/files/files.ts";
 
 export const invalidOption = (what: string, where: string, next: string): OutlastError =>
   definiteError("TARGET_OPTION", 2, what, where, next);
@@ -40,9 +39,9 @@ export function parseTimeoutOption(name: string, seconds: string, where: string)
 export const TLS_VERSIONS = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
 
 /** Throws TARGET_FILE (exit 2). `what` describes the file, for example "the CA file (SSL_CERT_FILE)". */
-export async function readOptionFile(path: string, what: string, where: string): Promise<Buffer> {
+export async function readOptionFile(path: string, what: string, where: string): Promise<string> {
   try {
-    return stripBom(await readFile(path));
+    return await readUserText(path);
   } catch (cause) {
     throw unreadableFile(what, where, cause);
   }
@@ -53,13 +52,13 @@ export async function readFileOfOption(
   options: ReadonlyMap<string, string>,
   name: string,
   where: string,
-): Promise<Buffer | undefined> {
+): Promise<string | undefined> {
   const path = options.get(name);
   return path === undefined ? undefined : await readOptionFile(path, name, where);
 }
 
 export function unreadableFile(file: string, where: string, cause: unknown): OutlastError {
   const what = `could not read ${file}: ${errorMessage(cause)}`;
-  const next = "check that the file exists and is readable";
+  const next = "check that the file exists, is readable and is text, such as a certificate in PEM format";
   return new OutlastError({ code: "TARGET_FILE", definite: true, what, where, next, cause }, 2);
 }

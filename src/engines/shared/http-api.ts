@@ -223,7 +223,7 @@ export async function readTlsFiles(
       where,
       `specify both ${files.cert.name} and ${files.key.name}`,
     );
-  const contents: { ca?: Buffer; cert?: Buffer; key?: Buffer } = {};
+  const contents: { ca?: string; cert?: string; key?: string } = {};
   for (const kind of ["ca", "cert", "key"] as const) {
     const { path, name } = files[kind];
     if (path) contents[kind] = await readOptionFile(path, `the file of ${name}`, where);

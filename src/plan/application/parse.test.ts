@@ -73,7 +73,7 @@ test("typos are reported at their position, with a suggestion", () => {
   }
 });
 
-test("line endings and non-breaking spaces are accepted, and another encoding is reported", () => {
+test("line endings and non-breaking spaces are accepted", () => {
   const expected = parseApplication(LEAST, "a.yaml");
   for (const saved of [
     `\uFEFF${LEAST}`,
@@ -81,13 +81,8 @@ test("line endings and non-breaking spaces are accepted, and another encoding is
     LEAST.replaceAll("\n", "\r"),
     LEAST.replaceAll(": ", ":\u00a0"),
     LEAST.replace("write: {", "write:\n\u00a0 {"),
-    `${LEAST}# Z\uFFFDrich\n`,
   ])
     assert.deepEqual(parseApplication(saved, "a.yaml"), expected, JSON.stringify(saved));
-  assert.match(
-    errorsOf(LEAST.replace("{id}", "{id}Pr\uFFFDfung"))[0] ?? "",
-    /^a\.yaml:1:\d+ .*save it as UTF-8/,
-  );
 });
 
 test("any content is either parsed or reported with its position", () => {

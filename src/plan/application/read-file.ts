@@ -1,7 +1,7 @@
 // Reads and validates the file that describes an HTTP application.
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
-import { readText } from "../../platform/runtime/files/files.ts";
+import { readOptionalUserText } from "../../platform/runtime/files/files.ts";
 import { parseApplication } from "./parse.ts";
 
 /**
@@ -10,7 +10,7 @@ import { parseApplication } from "./parse.ts";
  */
 export async function readApplicationFile(file: string | undefined): Promise<string | null> {
   if (file === undefined) return null;
-  const text = await readText(file).catch((cause: unknown) => {
+  const text = await readOptionalUserText(file).catch((cause: unknown) => {
     throw unreadable(file, errorMessage(cause));
   });
   if (text === null) throw unreadable(file, "the file does not exist");

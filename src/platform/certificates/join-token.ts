@@ -5,7 +5,7 @@
 import { createHash, hkdfSync } from "node:crypto";
 import { join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
-import { readText } from "../runtime/files/files.ts";
+import { readOptionalUserText } from "../runtime/files/files.ts";
 import { newToken } from "../runtime/random.ts";
 import { orUnreadable } from "./certificate-directory.ts";
 import { hasReachedTlsStage } from "./tls-identity.ts";
@@ -84,7 +84,7 @@ export function parseJoinToken(text: string, workload: string | null, where: str
 /** Returns null if the certificates directory has no token. A null `workload` accepts any. Throws OutlastError (exit 2). */
 export async function readJoinToken(directory: string, workload: string | null): Promise<JoinToken | null> {
   const path = join(directory, JOIN_TOKEN_FILE);
-  const text = await orUnreadable(readText(path), path);
+  const text = await orUnreadable(readOptionalUserText(path), path);
   return text === null ? null : parseJoinToken(text, workload, path);
 }
 

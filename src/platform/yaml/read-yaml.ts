@@ -137,12 +137,7 @@ export function readYaml<S extends z.ZodType>(
     return unreadable;
   }
   if (text.includes("\0")) {
-    add(
-      "error",
-      0,
-      [],
-      "the file is not UTF-8 text (it may be UTF-16 without a byte-order mark): save it as UTF-8",
-    );
+    add("error", 0, [], "the file contains NUL characters (it may be UTF-16): save it as UTF-8");
     return unreadable;
   }
   const documents = parseAllDocuments(text, {
@@ -185,10 +180,9 @@ export function readYaml<S extends z.ZodType>(
       },
     });
   let parsed: unknown;
-  let values: string;
   try {
     parsed = document.toJS({ maxAliasCount: 100 });
-    values = JSON.stringify(parsed) ?? ""; // throws where a YAML alias refers to a node that contains it
+    JSON.stringify(parsed); // throws where a YAML alias refers to a node that contains it
   } catch (cause) {
     const { message } = cause as Error;
     const alias = /^Unresolved alias.*: (\S+)$/.exec(message)?.[1];
@@ -206,16 +200,6 @@ export function readYaml<S extends z.ZodType>(
         [],
         `"*${alias}" needs quotes: without them it is a YAML alias, and no anchor has that name`,
       );
-    return unreadable;
-  }
-  // Invalid UTF-8 is harmless in a comment. Elsewhere it would cause misleading errors about other values.
-  if (values.includes("\uFFFD")) {
-    add(
-      "error",
-      text.indexOf("\uFFFD"),
-      [],
-      "the file is not valid UTF-8 at this position: save it as UTF-8",
-    );
     return unreadable;
   }
   const located = find(parsed);

@@ -52,7 +52,7 @@ test("every built-in recipe is valid, is named after its file, and is shipped", 
 test("a recipe is loaded relative to the plan, also as Windows saves it", async (context) => {
   const directory = scratch(context);
   const text = sampleText({ files: [{ path: "a", content: "one\ntwo\n" }] });
-  writeFileSync(join(directory, "own.yaml"), `\uFEFF${text.replaceAll("\n", "\r\n")}`, "utf16le");
+  writeFileSync(join(directory, "own.yaml"), `\uFEFF${text.replaceAll("\n", "\r\n")}`);
   assert.equal((await loadRecipe("own.yaml", directory)).files[0]?.content, "one\ntwo\n");
 });
 

@@ -1,9 +1,9 @@
 // Feeds a history file line by line to the columnar readers. Most lines take the fast path in scan-line.ts, and the
 // rest go through decode.ts. Lines are validated as in `readHistory`, with the same errors. For other formats
 // (read-other-formats.ts), an operation's 1-based index serves as its line number.
-import { isUtf8 } from "node:buffer";
 import type { HistoryHeader, HistoryMark, Operation } from "../../../core/history.ts";
-import { INVALID_UTF8_MESSAGE, readByteBatches } from "../../../platform/runtime/files/line-files.ts";
+import { decodeLineBytes, readByteBatches } from "../../../platform/runtime/files/line-files.ts";
+import { decodeText } from "../../../platform/runtime/files/text-encoding.ts";
 import { checkProcessOverlaps } from "../check-processes.ts";
 import { decodeHeader, decodeLine } from "../decode.ts";
 import { historyInvalid, historyUnreadable } from "../errors.ts";
@@ -68,8 +68,7 @@ export async function scanHistory(
     }
     end = bytes.indexOf(10, start);
     if (end < 0) end = bytes.length;
-    const text = bytes.toString("utf8", start, end);
-    if (text.includes("\uFFFD") && !isUtf8(bytes.subarray(start, end))) refuse(INVALID_UTF8_MESSAGE);
+    const text = decodeLineBytes(bytes.subarray(start, end), refuse);
     if (header === null) {
       const decoded = decodeHeader(text);
       if (typeof decoded === "string") refuse(decoded);
@@ -99,11 +98,8 @@ export async function scanHistory(
 }
 
 /** Returns a line with its only list emptied. */
-function withoutList(bytes: Buffer, start: number, end: number): string {
-  const open = bytes.indexOf("[", start);
-  const close = bytes.lastIndexOf("]", end - 1);
-  return bytes.toString("utf8", start, open + 1) + bytes.toString("utf8", close, end);
-}
+const withoutList = (line: Buffer): Buffer =>
+  Buffer.concat([line.subarray(0, line.indexOf("[") + 1), line.subarray(line.lastIndexOf("]"))]);
 
 /**
  * Re-reads the operations on these lines (in ascending order) for a counterexample. Lines in `emptiedLines`, which are reads
@@ -130,10 +126,8 @@ export async function readOperationsAt(
         const end = next < 0 ? bytes.length : next;
         line += 1;
         if (line === lines[operations.length]) {
-          const text = emptiedLines.has(line)
-            ? withoutList(bytes, start, end)
-            : bytes.toString("utf8", start, end);
-          const decoded = decodeLine(text);
+          const whole = bytes.subarray(start, end);
+          const decoded = decodeLine(decodeText(emptiedLines.has(line) ? withoutList(whole) : whole));
           if (typeof decoded === "string" || "mark" in decoded)
             throw historyInvalid(path, line, "the file changed while it was being checked");
           operations.push(decoded);

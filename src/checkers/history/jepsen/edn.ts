@@ -112,7 +112,7 @@ export function ednReader({ json = false }: { readonly json?: boolean } = {}): E
       else if (code === SEMICOLON) {
         const end = source.indexOf("\n", to);
         to = (end < 0 ? source.length : end) - 1;
-      } else if (code > SPACE && (code < 128 || !isUnicodeSpace(code)) && code !== 0xfeff) break;
+      } else if (code > SPACE && (code < 128 || !isUnicodeSpace(code))) break;
     }
     at = to;
   };

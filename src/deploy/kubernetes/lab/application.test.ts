@@ -33,7 +33,7 @@ test("an application is read as kubectl would, and needs an archive of each imag
     pod("redis"),
     pod("redis").replaceAll("\n", "\r").replace(": ", ":\u00a0"),
     pod("redis@sha256:00").replaceAll("\n", "\r\n"),
-    Buffer.from(`\ufeff${pod("redis")}`, "utf16le"),
+    Buffer.from(`\ufeff${pod("redis")}`),
   ])
     assert.partialDeepStrictEqual((await load(text)).objects, [
       {

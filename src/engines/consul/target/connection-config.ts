@@ -137,7 +137,7 @@ async function tokenOf(
   const path = env["CONSUL_HTTP_TOKEN_FILE"];
   if (path) {
     const text = await readOptionFile(path, "the token file (CONSUL_HTTP_TOKEN_FILE)", where);
-    return headerCredential(text.toString().trim(), "the token in CONSUL_HTTP_TOKEN_FILE", where);
+    return headerCredential(text.trim(), "the token in CONSUL_HTTP_TOKEN_FILE", where);
   }
   const token = env["CONSUL_HTTP_TOKEN"];
   return token ? headerCredential(token, "CONSUL_HTTP_TOKEN", where) : null;

@@ -2,7 +2,7 @@
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SslOptions } from "mysql2";
-import { readUserText } from "../../../platform/runtime/files/files.ts";
+import { readText, readUserText } from "../../../platform/runtime/files/files.ts";
 import type { TargetOptions } from "../../contracts/engine.ts";
 import {
   parseBooleanOption,
@@ -66,7 +66,7 @@ async function readUserOptionFile(home: string): Promise<MysqlOptionFile> {
   const stats = await stat(path).catch(ifMissingOrForbidden(null)); // the file is optional
   if (stats === null || !stats.isFile() || (process.platform !== "win32" && (stats.mode & 0o002) !== 0))
     return { options: new Map(), included: [] };
-  return parseClientOptionFile(await readUserText(path));
+  return parseClientOptionFile((await readText(path)) ?? "");
 }
 
 /** As in the standard clients, specifying a CA enables verification unless the mode says otherwise. */

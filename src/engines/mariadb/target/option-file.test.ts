@@ -7,7 +7,7 @@ const read = (text: string) => Object.fromEntries(parseClientOptionFile(text).op
 
 test("client groups are parsed as users write them, and the last value wins", () => {
   const text = [
-    "\uFEFF[mysqld]\r\nuser = mysql",
+    "[mysqld]\r\nuser = mysql",
     "[client]  # for all",
     "; old\r\nuser=first",
     "user = app   # of the shop",

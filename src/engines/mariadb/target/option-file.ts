@@ -45,7 +45,7 @@ export function parseClientOptionFile(text: string): MysqlOptionFile {
   const options = new Map<string, string>();
   const included: string[] = [];
   let isClientGroup = false;
-  for (const line of text.replace(/^\uFEFF/, "").split(/\r\n|\n|\r/)) {
+  for (const line of text.split(/\r\n|\n|\r/)) {
     const trimmed = line.trim();
     if (trimmed === "" || trimmed.startsWith("#") || trimmed.startsWith(";")) continue;
     if (trimmed.startsWith("!")) {

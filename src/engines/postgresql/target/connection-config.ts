@@ -2,7 +2,7 @@
 import { stat } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { readUserText } from "../../../platform/runtime/files/files.ts";
+import { readText } from "../../../platform/runtime/files/files.ts";
 import type { TargetOptions } from "../../contracts/engine.ts";
 import {
   parseEnumOption,
@@ -95,7 +95,7 @@ async function passwordFile(path: string): Promise<string | null> {
   const stats = await stat(path).catch(ifMissingOrForbidden(null)); // most users have none
   if (stats === null || !stats.isFile() || (process.platform !== "win32" && (stats.mode & 0o077) !== 0))
     return null;
-  return await readUserText(path);
+  return await readText(path);
 }
 
 /** Throws TARGET_OPTION or TARGET_FILE (exit 2) for what libpq would refuse and what Outlast cannot honour. */

@@ -40,7 +40,7 @@ async function serviceOf(name: string, { url, env, home }: TargetOptions) {
   for (const file of files) {
     const text =
       file === serviceFile
-        ? String(await readOptionFile(file, "the service file (PGSERVICEFILE)", redactedUrl(url)))
+        ? await readOptionFile(file, "the service file (PGSERVICEFILE)", redactedUrl(url))
         : await readText(file).catch((cause: unknown) => {
             throw invalidOption(
               `the service file cannot be read: ${String(cause)}`,

@@ -30,7 +30,7 @@ function fieldsOf(line: string): string[] {
 export function lookUpPgpass(text: string, { host, port, database, user }: PgpassLogin): string | null {
   // A Unix socket matches "localhost".
   const loginFields = [host.startsWith("/") ? "localhost" : host, String(port), database, user];
-  for (const line of text.replace(/^\uFEFF/, "").split(/\r?\n/)) {
+  for (const line of text.split(/\r?\n/)) {
     if (line.startsWith("#")) continue;
     const fields = fieldsOf(line);
     if (fields.length === 5 && loginFields.every((value, at) => fields[at] === "*" || fields[at] === value))

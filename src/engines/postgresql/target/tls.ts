@@ -46,7 +46,7 @@ export async function resolveLibpqTls(
 
   const read = async (keyword: LibpqKeyword, defaultFile: string): Promise<string | undefined> => {
     const path = parameters.get(keyword);
-    if (path) return String(await readOptionFile(path, `the ${keyword} file`, where));
+    if (path) return await readOptionFile(path, `the ${keyword} file`, where);
     return (await readText(join(home, ".postgresql", defaultFile))) ?? undefined;
   };
   const version = (keyword: LibpqKeyword) => {

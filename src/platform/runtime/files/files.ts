@@ -14,7 +14,7 @@ import {
 import { basename, dirname, join } from "node:path";
 import { foreignOwner, type FileOwner } from "./file-owner.ts";
 import { newId } from "../random.ts";
-import { decodeText } from "./text-encoding.ts";
+import { decodeLossy, decodeText } from "./text-encoding.ts";
 
 /** The mode for files that contain secrets or user data. */
 export const OWNER_ONLY = 0o600;
@@ -65,7 +65,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Reads a user-supplied text file. Throws on any file system error, including a missing file. */
+/** Reads a user-supplied text file. Throws InvalidUtf8Error, and any file system error, including a missing file. */
 export const readUserText = async (path: string): Promise<string> => decodeText(await readFile(path));
 
 /** Returns null if the file does not exist, or if it is in /proc and its process exits. Other errors throw. */
@@ -78,8 +78,14 @@ export async function readBytes(path: string): Promise<Buffer | null> {
   }
 }
 
-/** Like `readBytes`, but returns text. */
+/** Like `readBytes`, but returns text, in which invalid UTF-8 is replaced. */
 export async function readText(path: string): Promise<string | null> {
+  const bytes = await readBytes(path);
+  return bytes === null ? null : decodeLossy(bytes);
+}
+
+/** Like `readUserText`, but returns null if the file does not exist. */
+export async function readOptionalUserText(path: string): Promise<string | null> {
   const bytes = await readBytes(path);
   return bytes === null ? null : decodeText(bytes);
 }

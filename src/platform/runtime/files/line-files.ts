@@ -1,11 +1,10 @@
 // Streams line-oriented files (plain, gzip or zstd). They are read in batches and written through a bounded buffer.
-import { isUtf8 } from "node:buffer";
 import { createReadStream, createWriteStream } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { PassThrough, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip, createZstdCompress, createZstdDecompress } from "node:zlib";
-import { transcodeToUtf8 } from "./text-encoding.ts";
+import { decodeText, InvalidUtf8Error } from "./text-encoding.ts";
 
 export interface LineBatch {
   /** Without their line ends. */
@@ -81,9 +80,9 @@ export interface LineError {
   readonly what: string;
 }
 
-/** Returns the first chunk of the text as UTF-8; empty for an empty file. */
+/** Returns the first decompressed chunk; empty for an empty file. */
 export async function readFirstChunk(path: string, refuse: (what: string) => never): Promise<Buffer> {
-  for await (const chunk of transcodeToUtf8(readChunks(path, refuse), refuse)) return chunk;
+  for await (const chunk of readChunks(path, refuse)) return chunk;
   return Buffer.alloc(0);
 }
 
@@ -135,7 +134,7 @@ export async function* readByteBatches(
   refuse: (what: string) => never,
 ): AsyncGenerator<ByteBatch> {
   const lines = chunkBuffer();
-  for await (const chunk of transcodeToUtf8(readChunks(path, refuse), refuse)) {
+  for await (const chunk of readChunks(path, refuse)) {
     const end = chunk.lastIndexOf(10);
     if (end < 0) {
       if (lines.size + chunk.length > lineBytesMax) refuse(`the line has more than ${lineBytesMax} bytes`);
@@ -149,16 +148,13 @@ export async function* readByteBatches(
   if (lines.size > 0) yield { bytes: lines.take(), isTerminated: false };
 }
 
-/** Invalid UTF-8 is rejected, because decoding it could make different values equal. */
-export const INVALID_UTF8_MESSAGE = "the line is not valid UTF-8: save the file as UTF-8";
-
-function rejectInvalidUtf8(bytes: Buffer, firstLine: number, refuse: (fault: LineError) => never): void {
-  let line = firstLine;
-  for (let start = 0; start <= bytes.length; line += 1) {
-    const next = bytes.indexOf(10, start);
-    const end = next < 0 ? bytes.length : next;
-    if (!isUtf8(bytes.subarray(start, end))) refuse({ line, what: INVALID_UTF8_MESSAGE });
-    start = end + 1;
+/** Reports invalid UTF-8 to `refuse`, which throws. */
+export function decodeLineBytes(bytes: Uint8Array, refuse: (what: string) => never): string {
+  try {
+    return decodeText(bytes);
+  } catch (cause) {
+    if (!(cause instanceof InvalidUtf8Error)) throw cause;
+    return refuse(cause.message);
   }
 }
 
@@ -171,10 +167,14 @@ export async function* readLineBatches(
   let line = 1;
   const refuseHere = (what: string): never => refuse({ line, what });
   for await (const { bytes, isTerminated } of readByteBatches(path, lineBytesMax, refuseHere)) {
-    const lines = bytes.toString().split("\n");
-    if (!isUtf8(bytes)) rejectInvalidUtf8(bytes, line, refuse);
-    yield { lines, firstLine: line, isTerminated };
-    line += lines.length;
+    const lines: string[] = [];
+    for (let start = 0; start <= bytes.length; line += 1) {
+      const next = bytes.indexOf(10, start);
+      const end = next < 0 ? bytes.length : next;
+      lines.push(decodeLineBytes(bytes.subarray(start, end), refuseHere));
+      start = end + 1;
+    }
+    yield { lines, firstLine: line - lines.length, isTerminated };
   }
 }
 

@@ -1,4 +1,5 @@
 // Recognises a script for MariaDB or MySQL by its first lines, whichever program wrote it. Pure.
+import { decodeLossy } from "../../../../platform/runtime/files/text-encoding.ts";
 import type { DumpHeader } from "../../../backup/rehearsal-contract.ts";
 
 const PREAMBLE_CHARACTERS = 8_192;
@@ -16,7 +17,7 @@ export const DATABASE_COMMENT = /^-- (?:Host: .* Database: (.+?)|Database: `(.+)
 
 /** Returns null for the other product's dump, because loading that would prove nothing about production. */
 export function recogniseScript(product: "MariaDB" | "MySQL", head: Buffer): DumpHeader | null {
-  const text = head.toString().replace(/^\uFEFF/, "");
+  const text = decodeLossy(head);
   const preamble = text.slice(0, PREAMBLE_CHARACTERS);
   if (!SIGNATURE.test(preamble)) return null;
   const server = SERVER_VERSIONS.map((pattern) => pattern.exec(preamble)?.[1])
