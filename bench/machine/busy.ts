@@ -16,10 +16,8 @@ const UNTIMED = [
   "backup-histories",
   "damaged-backups",
   "failover-histories",
-  "promotion-kills",
   "safety",
   "simulation",
-  "volume-cuts",
   "volume-kills",
 ];
 /** The name of a result may continue with the benchmark's variant, as in "backup-histories-15". */

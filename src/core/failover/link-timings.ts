@@ -136,7 +136,7 @@ export function healthTimingFor(
 }
 
 // Chooses the store's election timings. By default the primary's fence closes after 0.6 s without a renewal, and the
-// two surviving members sometimes split the vote and need a second election: 7 times in 60 (bench/store-leader).
+// two surviving members sometimes split the vote and need a second election: 7 times in 60 measured partitions.
 
 const ELECTION_MIN_MS = 150;
 /** A longer lease allows a longer election timeout, in the proportion of the default lease: 150 ms of 600 ms - 200 ms. */

@@ -217,7 +217,7 @@ export function resolverAddress(topology: LabTopology, region: string): string {
  * Generates the unbound.conf(5) of a client region's recursive resolver. It queries the DNS servers of all sites, with
  * the settings that docs/how-to/route-clients.md recommends. Pure.
  */
-export function resolverConfig(topology: LabTopology<Plan>, gateway: LabHost): string {
+function resolverConfig(topology: LabTopology<Plan>, gateway: LabHost): string {
   const zone = dnsZoneOf(topology.plan.balancer);
   const topLevelDomain = zone.split(".").at(-1) ?? zone;
   const bindHost = bindHostOf(topology);

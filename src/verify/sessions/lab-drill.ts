@@ -60,7 +60,7 @@ export function disksFor(fault: LabFault, requested: DiskKind | null = null): Di
 export const newLabName = (plan: Pick<Plan, "name">): string => `${plan.name}-${newId().slice(0, 6)}`;
 
 /** Collects everything that a drill needs to know about a running lab. */
-export async function labDrillContext(
+async function labDrillContext(
   session: DrillSession,
   lab: Lab,
   topology: LabTopology<Plan>,

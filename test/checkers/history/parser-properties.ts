@@ -1,5 +1,4 @@
-// Properties that the parsers of user-supplied files must satisfy for any input. parsers.test.ts runs some cases of one
-// seed, and bench/parsers.ts as many as time allows.
+// Properties that the parsers of user-supplied files must satisfy for any input. parsers.test.ts checks them.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import fc from "fast-check";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Operation } from "../../../src/core/history.ts";
-import { writeRegisterFile } from "../../../bench/judges/register-file.ts";
+import { writeRegisterFile } from "./register-file.ts";
 import { checkKeysOnThreads } from "../../../src/checkers/run/key-threads.ts";
 import { checkRegisterFile } from "../../../src/checkers/run/check-register-file.ts";
 import { registerOfKey } from "../../../src/checkers/columns/register-columns.ts";

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { writeTransactionFile } from "../../../bench/judges/transaction-file.ts";
+import { writeTransactionFile } from "./transaction-file.ts";
 import { checkTransactionsFile } from "../../../src/checkers/run/check-streamed.ts";
 import { loadHistory } from "../../../src/checkers/history/read.ts";
 import { checkTransactions } from "../../../src/checkers/transactions/transactions.ts";

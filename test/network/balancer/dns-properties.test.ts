@@ -1,4 +1,4 @@
-// Checks the DNS server's properties for the suite's seed. `npm run -s bench -- parsers` tries many more.
+// Checks the DNS server's properties for the suite's seed. OUTLAST_TEST_SEED chooses another.
 import { test } from "node:test";
 import { DNS_PROPERTIES } from "./dns-properties.ts";
 

@@ -1,5 +1,5 @@
-// The properties of the DNS server's parser, cache and encoder. dns-properties.test.ts checks them for one seed, and
-// bench/parsers.ts for as many as its time allows. dns-packet is the independent decoder.
+// The properties of the DNS server's parser, cache and encoder. dns-properties.test.ts checks them.
+// dns-packet is the independent decoder.
 import assert from "node:assert/strict";
 import { type Answer as DnsRecord, decode, encode } from "dns-packet";
 import fc from "fast-check";

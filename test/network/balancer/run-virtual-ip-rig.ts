@@ -1,4 +1,4 @@
-// Runs virtual-ip-rig.ts in private namespaces that end with it. Used by the test and by bench/connections.ts.
+// Runs virtual-ip-rig.ts in private namespaces that end with it.
 import { fileURLToPath } from "node:url";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { privateNamespaces } from "../../support/private-namespaces.ts";

@@ -1,6 +1,5 @@
 // Faults of Kubernetes itself, in all clusters at once.
 import { freezeApiServer } from "../../../src/verify/sites/lab/faults/clusters.ts";
-import { killAgent } from "../../../src/verify/sites/lab/faults/processes.ts";
 import { type LabFault, labSiteNames, otherLabSites } from "../../../src/verify/sites/lab/faults/fault.ts";
 import { loseSite } from "../../../src/verify/sites/lab/faults/lose-site.ts";
 
@@ -22,9 +21,3 @@ export const loseSiteWithoutApiServers: LabFault = {
     ...loseSite.changes(target, topology),
   ],
 };
-
-export const killAllOperators = everywhere({
-  ...killAgent,
-  summary: "the operator of each cluster is killed; its kubelet starts it again",
-  changes: ({ site }) => [{ kind: "kill-process", host: site, process: "operator" }],
-});

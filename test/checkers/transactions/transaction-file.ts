@@ -1,8 +1,8 @@
-// Writes seeded, strictly serializable list-append transactions directly to a file, for bench/judges. As in Elle's
+// Writes seeded, strictly serializable list-append transactions directly to a file. As in Elle's
 // generator, a few keys are active at a time, and each is retired after `appendsEach` appends. A transaction has 1 to 4
 // steps, half of them reads. With `planted`, one read near the end returns a stale prefix of its list.
 import { closeSync, openSync, writeSync } from "node:fs";
-import { seededRandom } from "../../src/platform/runtime/random.ts";
+import { seededRandom } from "../../../src/platform/runtime/random.ts";
 
 export interface TransactionSpec {
   readonly transactions: number;

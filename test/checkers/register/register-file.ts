@@ -1,9 +1,9 @@
-// Writes seeded register histories of any size directly to a file, for bench/judges. Each client has one operation in
+// Writes seeded register histories of any size directly to a file. Each client has one operation in
 // flight on a correct register, every written value is unique, and half of the operations are reads. With `mixed`, a
 // fifth are compare-and-sets on the value that the client saw last, which mostly fail. One response in twenty is then
 // lost, after which the client continues under a new process ID.
 import { closeSync, openSync, writeSync } from "node:fs";
-import { seededRandom } from "../../src/platform/runtime/random.ts";
+import { seededRandom } from "../../../src/platform/runtime/random.ts";
 
 export interface FileSpec {
   readonly keys: number;
