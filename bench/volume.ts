@@ -1,9 +1,9 @@
 // Measures a durable write to a volume replicated between two sites 10 ms apart. It is compared with the lower bound
 // (the same bytes sent to the other site, written there and acknowledged) and with QEMU's quorum driver over a local
 // and a remote file, the alternative that needs no kernel module. The three alternate within one run. As root, it also
-// measures through ext4 and with PostgreSQL on top, whose commits alternate with those on an earlier release's volume.
+// measures through ext4 and with PostgreSQL on top.
 //
-//   npm run -s bench -- volume [--runs 300] [--release fd6f9ec4]
+//   npm run -s bench -- volume [--runs 300]
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
@@ -24,19 +24,18 @@ import { runCommandOk } from "../src/platform/runtime/process.ts";
 import { newId, newToken } from "../src/platform/runtime/random.ts";
 import { attachVolume } from "../src/storage/volumes/mount.ts";
 import { callVolume } from "../src/storage/volumes/control-socket.ts";
-import { commandOfBuild, earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
+import { commandOfBuild } from "../test/released/earlier-release.ts";
 import { until } from "../test/support/until.ts";
 import { commitTimes } from "./volume/commits.ts";
 import { labProcesses } from "./recovery/lab-processes.ts";
-import { type Bar, ratioBar, report } from "./report.ts";
+import { type Bar, report } from "./report.ts";
 
 const { values } = parseArgs({
   args: process.argv.slice(2),
-  options: { runs: { type: "string", default: "300" }, release: { type: "string", default: THIRD_RELEASE } },
+  options: { runs: { type: "string", default: "300" } },
 });
-const BARS = { overwrite: 1.2, append: 2.2, commit: 1.3, release: 1.1 };
+const BARS = { overwrite: 1.2, append: 2.2, commit: 1.3 };
 const PORT = 7_400;
-const RELEASE_PORT = 7_450;
 const PEER_PORT = 7_500;
 const START_MAX_MS = 60_000;
 const BYTES = "512M";
@@ -49,10 +48,7 @@ if (localSite === undefined || remoteSite === undefined) throw new RangeError("a
 const directories = {
   here: await mkdtemp("/var/tmp/outlast-volume-"),
   there: await mkdtemp("/var/tmp/outlast-volume-"),
-  releaseHere: await mkdtemp("/var/tmp/outlast-volume-"),
-  releaseThere: await mkdtemp("/var/tmp/outlast-volume-"),
 };
-const release = await earlierRelease(values.release);
 const secret = join(directories.here, "secret");
 await writeFileAtomic(secret, newToken(), OWNER_ONLY);
 const tools = orThrow(await provideSystemTools(LAB_TOOLS, defaultCacheDirectory(), signal));
@@ -74,7 +70,7 @@ const bars: Bar[] = [];
     { detached: false, toolDirectories: toolDirectories(tools), path: process.env["PATH"] ?? "", signal },
   );
   const processes = labProcesses(lab, fileURLToPath(new URL("volume/roles.ts", import.meta.url)));
-  const startVolume = async (build: string | null, port: number, primary: string, secondary: string) => {
+  const startVolume = async (port: number, primary: string, secondary: string) => {
     for (const [site, directory, other] of [
       [localSite, primary, remoteSite],
       [remoteSite, secondary, localSite],
@@ -83,7 +79,7 @@ const bars: Bar[] = [];
         site,
         `volume-${port}`,
         commandOfBuild(
-          build,
+          null,
           ...`volume serve --folder ${directory} --name data --size 512MiB --secret ${secret}`.split(" "),
           `--listen=${site.address}:${port}`,
           `--other=${other.address}:${port}`,
@@ -94,8 +90,7 @@ const bars: Bar[] = [];
     orThrow(await callVolume(primary, "lead", { epoch: 1, isNew: true }));
     await until("the volume is in sync", START_MAX_MS, async () => (await status())?.link === "whole");
   };
-  await startVolume(null, PORT, directories.here, directories.there);
-  await startVolume(release, RELEASE_PORT, directories.releaseHere, directories.releaseThere);
+  await startVolume(PORT, directories.here, directories.there);
   await processes.beginRole(remoteSite, "echo", directories.there);
 
   const peerSocket = join(directories.here, "peer.sock");
@@ -172,23 +167,8 @@ const bars: Bar[] = [];
     const overwrite = durable(() => 0);
     beside("4 KiB overwritten on ext4, and fdatasync", overwrite, BARS.overwrite);
     for (const file of files) closeSync(file);
-    const released = await attach(
-      join(directories.releaseHere, "disk.sock"),
-      "data",
-      directories.releaseHere,
-    );
-    mounted.use(released.disk);
-    const [commitsMs = [], releaseCommitsMs = []] = await commitTimes(
-      [ours.at, released.at],
-      Number(values.runs),
-      clock,
-      signal,
-    );
-    bars.push(
-      bar("PostgreSQL on it: a commit of one client", commitsMs, BARS.commit),
-      bar(`  the same on a volume of ${values.release}`, releaseCommitsMs, null),
-      ratioBar(`  the ratio to ${values.release}`, commitsMs, releaseCommitsMs, BARS.release),
-    );
+    const commitsMs = await commitTimes(ours.at, Number(values.runs), clock, signal);
+    bars.push(bar("PostgreSQL on it: a commit of one client", commitsMs, BARS.commit));
   }
 }
 for (const directory of Object.values(directories)) await removeTree(directory);

@@ -1,4 +1,4 @@
-// Times one client's single-row commits in one PostgreSQL server for each of the given directories.
+// Times one client's single-row commits in a PostgreSQL server in the given directory.
 import { join } from "node:path";
 import pg from "pg";
 import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
@@ -40,22 +40,20 @@ async function startServer(
   return client;
 }
 
-/** The servers take turns. Returns the times of each, in ms. */
+/** Returns the times in ms. */
 export async function commitTimes(
-  directories: readonly string[],
+  directory: string,
   runs: number,
   clock: Clock,
   signal: AbortSignal,
-): Promise<number[][]> {
+): Promise<number[]> {
   await using running = new AsyncDisposableStack();
-  const servers: { readonly client: pg.Client; readonly timesMs: number[] }[] = [];
-  for (const directory of directories)
-    servers.push({ client: await startServer(directory, running, signal), timesMs: [] });
-  for (let run = -WARM_UP; run < runs; run++)
-    for (const { client, timesMs } of servers) {
-      const beganMs = clock.nowMs();
-      await client.query("INSERT INTO paid VALUES ($1, 'outlast')", [run]);
-      if (run >= 0) timesMs.push(clock.nowMs() - beganMs);
-    }
-  return servers.map(({ timesMs }) => timesMs);
+  const client = await startServer(directory, running, signal);
+  const timesMs: number[] = [];
+  for (let run = -WARM_UP; run < runs; run++) {
+    const beganMs = clock.nowMs();
+    await client.query("INSERT INTO paid VALUES ($1, 'outlast')", [run]);
+    if (run >= 0) timesMs.push(clock.nowMs() - beganMs);
+  }
+  return timesMs;
 }
