@@ -229,7 +229,7 @@ for (const size of values.sizes.split(",").map(Number)) {
     restores.push(
       await pairOf(
         turn,
-        () => outlast("restore", "--to", restored, "--ask", `postgres: ${QUERY}`),
+        () => outlast("restore", "--to", restored, "--query", `postgres: ${QUERY}`),
         restoreWithPgbackrest,
       ),
     );

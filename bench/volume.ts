@@ -82,7 +82,7 @@ const bars: Bar[] = [];
           null,
           ...`volume serve --folder ${directory} --name data --size 512MiB --secret ${secret}`.split(" "),
           `--listen=${site.address}:${port}`,
-          `--other=${other.address}:${port}`,
+          `--peer=${other.address}:${port}`,
         ),
       );
     const status = () => callVolume(primary, "standing", {}).catch(() => null);

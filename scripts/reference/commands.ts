@@ -1,6 +1,5 @@
 // The reference page of all commands, from the command tree.
 import type { Command } from "commander";
-import { ALIASES } from "../../src/cli/aliases.ts";
 import { commandPath } from "../../src/cli/command-tree.ts";
 import { EXAMPLES } from "../../src/cli/examples.ts";
 import { buildProgram } from "../../src/cli/program.ts";
@@ -51,13 +50,5 @@ export async function commandsReference(): Promise<string> {
     "From a clone, run `./bin/outlast`. Results go to standard output, and progress and errors to standard error. [Errors](errors.md) lists the exit codes.",
     table(["Task", "Command", "Summary"], overview),
     ...[...verbs, ...daemons].flatMap(sectionsOf),
-    "## Earlier spellings",
-    "These spellings of earlier releases keep working.",
-    table(
-      ["Command", "Earlier spelling", "Standard spelling"],
-      ALIASES.map(({ command, old, standard }) =>
-        [`outlast ${command}`.trim(), old, standard].map((each) => `\`${each}\``),
-      ),
-    ),
   ].join("\n\n");
 }

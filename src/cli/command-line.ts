@@ -5,7 +5,6 @@ import { OutlastError } from "../core/outcome.ts";
 import { isClusterCommand } from "../deploy/kubernetes/teams/plugin/plugin-arguments.ts";
 import { journalLevelPrefix } from "../platform/runtime/service-manager.ts";
 import { completeSearchPath } from "../platform/runtime/standard-environment.ts";
-import { standardVerb } from "./aliases.ts";
 import { buildProgram } from "./program.ts";
 import { requireLinux } from "./require-linux.ts";
 import { redactArguments } from "./redact-input.ts";
@@ -50,7 +49,7 @@ function rewriteHelpCommand(argv: readonly string[]): readonly string[] {
   const args = argv[0] === "help" ? argv.slice(1) : argv;
   const [verb] = args;
   if (verb === undefined || verb.startsWith("-")) return argv;
-  if (!Object.hasOwn(VERBS, standardVerb(verb))) return [verb];
+  if (!Object.hasOwn(VERBS, verb)) return [verb];
   return args === argv ? argv : [...args, "--help"];
 }
 
@@ -62,7 +61,7 @@ function withoutKubectl(argv: readonly string[]): readonly string[] {
 
 async function main(rawArgv: readonly string[], platform: NodeJS.Platform): Promise<number> {
   const argv = rewriteHelpCommand(withoutKubectl(rawArgv));
-  const requestedVerb = standardVerb(argv.find((argument) => !argument.startsWith("-")) ?? "");
+  const requestedVerb = argv.find((argument) => !argument.startsWith("-"));
   const program = await buildProgram((verb) => verb === requestedVerb);
   // Node.js writes the cache at exit, which a service that is killed never reaches. Later, the writes would stall the service.
   flushCompileCache();

@@ -1,19 +1,14 @@
-// Builds the command tree from the table of verbs, and adds what all commands share: aliases, examples and the format of usage errors.
-import { Command, Help } from "commander";
-import { addAliases } from "./aliases.ts";
+// Builds the command tree from the table of verbs, and adds what all commands share: examples and the format of usage errors.
+import { Command } from "commander";
 import { allCommands, commandPath } from "./command-tree.ts";
 import { EXAMPLES } from "./examples.ts";
 import { usageMessage } from "./redact-input.ts";
 import { VERBS } from "./verbs.ts";
 import { outlastVersion } from "../platform/runtime/version.ts";
 
-/** Commander prints an alias as `name|alias`. Old spellings are not advertised. */
-const withoutAlias = (text: string, command: Command): string => text.replace(`|${command.alias()}`, "");
-
 function configureCommand(command: Command): void {
   const path = commandPath(command);
   const commandName = `outlast ${path}`.trimEnd();
-  addAliases(command, path);
   command
     .exitOverride()
     .helpOption("-h, --help", "show this help")
@@ -22,8 +17,6 @@ function configureCommand(command: Command): void {
         write(`outlast: USAGE ${usageMessage(text)}\nat: ${commandName}\ndo: see '${commandName} --help'\n`),
     })
     .configureHelp({
-      commandUsage: (subcommand) => withoutAlias(new Help().commandUsage(subcommand), subcommand),
-      subcommandTerm: (subcommand) => withoutAlias(new Help().subcommandTerm(subcommand), subcommand),
       subcommandDescription: (subcommand) =>
         subcommand.name() === "help"
           ? "Show the help of a command"

@@ -32,9 +32,8 @@ const CASES: readonly (readonly [typed: string, completed: string])[] = [
   ["measure mark heal he", "he"],
   ["fence --reason plan.", "plan."],
   ["explain MOMENT_IN", "MOMENT_IN_GAP"],
-  ["put-back --und", "--undo"],
-  ["put-b", "put-b"],
-  ["restore --before-m", "--before-m"],
+  ["restore-rows --und", "--undo"],
+  ["backup run --fol", "--fol"],
   ["sabot", "sabot"],
 ];
 

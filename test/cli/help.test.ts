@@ -59,5 +59,5 @@ test("the main help lists every visible command under its task, without loading 
     const heading = sections.find((section) => section.includes(`\n  ${verb}  `))?.split("\n")[0];
     assert.equal(heading, hidden === true ? undefined : `${group}:`, verb);
   }
-  assert.doesNotMatch(help, /^Commands:|put-back/m);
+  assert.doesNotMatch(help, /^Commands:/m);
 });

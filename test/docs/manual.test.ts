@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { ALIASES } from "../../src/cli/aliases.ts";
 import { ERROR_CATALOGUE } from "../../src/core/errors/catalogue.ts";
 import { isBalancerOnly } from "../../src/plan/balancer-only/detect.ts";
 import { parseBalancerOnlyPlan } from "../../src/plan/balancer-only/parse.ts";
@@ -109,7 +108,7 @@ function outlastCommandsOf(line: string): string[][] {
   });
 }
 
-test("every outlast command parses, and uses the standard spellings", async (context) => {
+test("every outlast command parses", async (context) => {
   context.after(() => delete process.env["OUTLAST_PLAN"]);
   const wrong: string[] = [];
   let count = 0;
@@ -121,9 +120,7 @@ test("every outlast command parses, and uses the standard spellings", async (con
       if (args.includes("--help") || args.includes("--version")) continue;
       count += 1;
       try {
-        const parsed = await parseArguments(args.map((word) => (word === "TOKEN" ? "0".repeat(32) : word)));
-        const old = ALIASES.find(({ command, old }) => parsed.path.startsWith(command) && args.includes(old));
-        if (old !== undefined) wrong.push(`${path}: ${args.join(" ")}: use ${old.standard}`);
+        await parseArguments(args.map((word) => (word === "TOKEN" ? "0".repeat(32) : word)));
       } catch (error) {
         wrong.push(`${path}: ${args.join(" ")}: ${String(error)}`);
       }

@@ -7,19 +7,12 @@ import { test } from "node:test";
 import { type Argument, type Command, Option } from "commander";
 import { METRICS } from "../../src/core/api/metric-table.ts";
 import type { TimeSeriesSet } from "../../src/verify/evidence/series.ts";
-import { standardVerb } from "../../src/cli/aliases.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { VERBS } from "../../src/cli/verbs.ts";
 import { ERROR_CATALOGUE } from "../../src/core/errors/catalogue.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { outlastCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
-import {
-  FIRST_RELEASE,
-  recorded,
-  RECORDED_RELEASES,
-  SECOND_RELEASE,
-  THIRD_RELEASE,
-} from "./earlier-release.ts";
+import { LAST_RELEASE, recorded, RECORDED_RELEASES } from "./earlier-release.ts";
 
 interface Entry {
   /** As it is written: `-f, --file <plan>`, `scenario`, `drill`. */
@@ -54,7 +47,7 @@ const takesValue = ({ required, optional }: Option): boolean => required || opti
 /** What a command line of the release could say to this verb and can't any more. */
 function missing(released: string, command: Command): string[] {
   const removed: string[] = [];
-  // Old spellings are hidden from the help, and commander keeps --help apart from the other options.
+  // Commander keeps --help apart from the other options.
   const now = [...command.options, ...command.createHelp().visibleOptions(command)];
   const before = section(released, "Options").map(({ term, description }) => ({
     option: new Option(term),
@@ -73,10 +66,8 @@ function missing(released: string, command: Command): string[] {
         .map((name) => `${option.flags} ${name}`),
     );
   }
-  // An old spelling sets the same attribute as the standard one, so it satisfies a required flag.
-  const oldSpellings = now.filter(({ long }) => before.some(({ option }) => option.long === long));
   for (const each of command.options)
-    if (each.mandatory && !oldSpellings.some((old) => old.attributeName() === each.attributeName()))
+    if (each.mandatory && !before.some(({ option }) => option.long === each.long))
       removed.push(`${each.long} is now required`);
   const [usage = ""] = released.split("\n");
   const needed = [...usage.matchAll(/<[^>]+>/g)].length;
@@ -92,16 +83,16 @@ function missing(released: string, command: Command): string[] {
 }
 
 async function commandOf(args: readonly string[]): Promise<Command | undefined> {
-  let command: Command | undefined = await buildProgram((verb) => verb === standardVerb(args[0] ?? ""));
+  let command: Command | undefined = await buildProgram((verb) => verb === args[0]);
   for (const word of args)
-    command = command?.commands.find((each) => [each.name(), ...each.aliases()].includes(word));
+    command = command?.commands.find((each) => each.name() === word);
   return command;
 }
 
 test("a flag, a value and an argument that are gone are noticed", async () => {
   const command = await commandOf(["judge"]);
   assert.ok(command);
-  const page = readFileSync(recorded(FIRST_RELEASE, "help/judge.txt"), "utf8");
+  const page = readFileSync(recorded(LAST_RELEASE, "help/judge.txt"), "utf8");
   const richer = page
     .replace("[history...]", "[history...] <other>")
     .replace("text, json, junit, html", "text, json, junit, html, pdf")
@@ -115,17 +106,16 @@ test("a flag, a value and an argument that are gone are noticed", async () => {
   ]);
 });
 
-for (const release of RECORDED_RELEASES) {
-  test(`every command of ${release} takes the arguments, flags and values that it took`, async () => {
+  test("every command of the last release takes the arguments, flags and values that it took", async () => {
     const removed: string[] = [];
-    const pages = globSync("help/*.txt", { cwd: recorded(release) }).map((file) => basename(file, ".txt"));
+    const pages = globSync("help/*.txt", { cwd: recorded(LAST_RELEASE) }).map((file) => basename(file, ".txt"));
     assert.ok(pages.length > 30);
     for (const page of pages) {
-      const released = readFileSync(recorded(release, "help", `${page}.txt`), "utf8");
+      const released = readFileSync(recorded(LAST_RELEASE, "help", `${page}.txt`), "utf8");
       if (page === "outlast") {
         const verbs = section(released, "Commands").map(({ term }) => term.split(" ")[0] ?? "");
         removed.push(
-          ...verbs.filter((verb) => verb !== "help" && VERBS[standardVerb(verb)]?.hidden !== undefined),
+          ...verbs.filter((verb) => verb !== "help" && VERBS[verb]?.hidden !== undefined),
         );
         continue;
       }
@@ -140,6 +130,7 @@ for (const release of RECORDED_RELEASES) {
     assert.deepEqual(removed, []);
   });
 
+for (const release of RECORDED_RELEASES) {
   test(`every example plan of ${release} is accepted`, async () => {
     const plans = globSync("examples/*.yaml", { cwd: recorded(release) });
     assert.ok(plans.length > 5);
@@ -187,25 +178,23 @@ for (const release of RECORDED_RELEASES) {
   });
 }
 
-for (const release of [SECOND_RELEASE, THIRD_RELEASE] as const) {
   const namesIn = (file: string): string[] => {
-    const names = readFileSync(recorded(release, file), "utf8").trim().split("\n");
+    const names = readFileSync(recorded(LAST_RELEASE, file), "utf8").trim().split("\n");
     assert.ok(names.length > 40);
     return names;
   };
 
-  test(`every metric of ${release} is still defined`, () => {
+  test("every metric of the last release is still defined", () => {
     assert.deepEqual(
       namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
       [],
     );
   });
 
-  test(`every error code of ${release} is in the catalogue`, () => {
+  test("every error code of the last release is in the catalogue", () => {
     // EPROTO is an errno name that the recording picked up. Outlast never reported it as its own code.
     assert.deepEqual(
       namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code) && code !== "EPROTO"),
       [],
     );
   });
-}

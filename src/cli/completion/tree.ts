@@ -18,7 +18,7 @@ export interface CompletionNode {
   readonly path: string;
   readonly commands: readonly CompletionCandidate[];
   readonly flags: readonly CompletionCandidate[];
-  /** The path that each sub-command leads to. Aliases are followed, though never offered. */
+  /** The path that each sub-command leads to. */
   readonly steps: readonly { readonly word: string; readonly path: string }[];
   /** The flags that take a value, including hidden ones. */
   readonly values: readonly { readonly flag: string; readonly value: CompletionValue }[];
@@ -58,12 +58,7 @@ export function completionNodes(command: Command): CompletionNode[] {
       .visibleOptions(command)
       .flatMap((option) => spellings(option).map((word) => ({ word, description: option.description }))),
     // `help` leads back to the same command, so that it is followed by the same sub-commands.
-    steps: visible.flatMap((sub) =>
-      [sub.name(), ...sub.aliases()].map((word) => ({
-        word,
-        path: subs.includes(sub) ? commandPath(sub) : path,
-      })),
-    ),
+    steps: visible.map((sub) => ({ word: sub.name(), path: subs.includes(sub) ? commandPath(sub) : path })),
     values: command.options
       .filter(({ required }) => required)
       .flatMap((option) => {

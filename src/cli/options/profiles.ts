@@ -11,23 +11,15 @@ import { listOf } from "./parsers.ts";
 const LABELS = CLIENT_PROFILE_NAMES.map(profileLabel);
 const parseLabels = listOf("profile", LABELS);
 
-/** Also accepts the stored name of the virtual IP's profile, which earlier releases documented. */
-function parseProfiles(text: string): ClientProfileName[] {
-  const labels = parseLabels(
-    text
-      .split(",")
-      .map((name) => profileLabel(name.trim()))
-      .join(","),
-  );
-  return labels.map((label) =>
+const parseProfiles = (text: string): ClientProfileName[] =>
+  parseLabels(text).map((label) =>
     label === VIRTUAL_IP_PROFILE ? STORED_VIRTUAL_IP_PROFILE : (label as ClientProfileName),
   );
-}
 
 export const profilesOption = (defaults: readonly ClientProfileName[]): Option =>
   new Option(
     "--profiles <list>",
-    `client profiles, separated by commas: ${LABELS.join(", ")}; ${STORED_VIRTUAL_IP_PROFILE} is the old name of ${VIRTUAL_IP_PROFILE}`,
+    `client profiles, separated by commas: ${LABELS.join(", ")}`,
   )
     .argParser(parseProfiles)
     .default(defaults, defaults.map(profileLabel).join(","));

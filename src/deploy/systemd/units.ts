@@ -321,7 +321,7 @@ function workloadUnits(options: SystemdUnitOptions): readonly SystemdUnit[] {
   });
   const backups = unitText(options, {
     description: `Outlast backup scheduler for ${workload}`,
-    command: ["backup", "run", "-f", INSTALL_PATHS.plan, "--folder", installedBackupDirectory(workload)],
+    command: ["backup", "run", "-f", INSTALL_PATHS.plan, "--work-dir", installedBackupDirectory(workload)],
     user: account,
     capabilities: mountsDisk ? ROOT_ENGINE_CAPABILITIES : [],
     hardening: hardening(mountsDisk ? "user" : "yes"),

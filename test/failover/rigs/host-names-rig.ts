@@ -44,7 +44,7 @@ const hostProblems = (site: RigSiteName, expected: string) =>
 async function drill(agents: RigAgents): Promise<unknown> {
   const first = await agents.untilHealthy(WAIT_MS);
   await administer(directory, "paris", "postgres", "CREATE TABLE notes AS SELECT 'kept' AS id");
-  const made = await outlast("certificates", "make", "--certificates", join(directory, "certificates"));
+  const made = await outlast("certificates", "issue", "--certificates", join(directory, "certificates"));
   const certified = globSync(join(directory, "certificates/sites/paris/*"))
     .map((file) => readFileSync(file, "utf8"))
     .filter((text) => text.includes("BEGIN CERTIFICATE"))

@@ -112,7 +112,7 @@ test("the data loss is shown first, and the old data stays intact beside the res
     /writes after .* will be missing from the restored database: up to \d+ min/,
     dry.stderr,
   );
-  const { code, stdout, stderr } = await over("shop", "--ask", "shop: select count(*) from orders");
+  const { code, stdout, stderr } = await over("shop", "--query", "shop: select count(*) from orders");
   assert.equal(code, 0, stderr);
   assert.match(stdout, /select count\(\*\) from orders {2}1$/m);
   const [dataDirectory, oldDataDirectory = ""] = await beside();

@@ -1,4 +1,4 @@
-// Runs the logic of `outlast put-back` in this process, so that the restored server starts only once per test file.
+// Runs the logic of `outlast restore-rows` in this process, so that the restored server starts only once per test file.
 import { join } from "node:path";
 import type {
   RestoredRowSource,

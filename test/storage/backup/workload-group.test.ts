@@ -73,7 +73,7 @@ test("one scheduler backs up all workloads, and the one with the weakest RPO is 
     ["shop", "uploads"],
   );
   await using _runner = await startProcess(
-    outlastCommand("backup", "run", "-f", plan, "--folder", join(root, "spool")),
+    outlastCommand("backup", "run", "-f", plan, "--work-dir", join(root, "spool")),
     {
       stdio: ["ignore", "ignore", "inherit"],
     },

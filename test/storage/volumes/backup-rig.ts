@@ -45,7 +45,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
       "run",
       `file://${filesOf(site)}`,
       ...plan,
-      "--folder",
+      "--work-dir",
       `${directory}/${site}.spool`,
     );
     agents.rigSites.get(site)?.runInBackground(`exec ${quoted(argv)} >>${directory}/${site}.backup 2>&1`);

@@ -166,18 +166,18 @@ test("promotion and demotion are never forced", async () => {
     (await run(["status", "--json"], follows.env)).output,
     /"severity":"failing","place":"frankfurt"/,
   );
-  assert.deepEqual(await run(["follow"], follows.env), { code: 0, output: "" });
+  assert.deepEqual(await run(["demote"], follows.env), { code: 0, output: "" });
   assert.equal(follows.called(), "");
-  assert.deepEqual(await run(["lead"], follows.env), { code: 0, output: "" });
+  assert.deepEqual(await run(["promote"], follows.env), { code: 0, output: "" });
   assert.equal(follows.called(), "primary shop\n");
   const leads = pretend("9.2.8", drbdStatusJson({ role: "Primary" }));
-  assert.equal((await run(["follow"], leads.env)).code, 0);
+  assert.equal((await run(["demote"], leads.env)).code, 0);
   assert.equal(leads.called(), "secondary shop\n");
 });
 
 test("an unfit replica is not promoted, and a kernel without DRBD 9 is reported", async () => {
   const other = pretend("9.2.8", drbdStatusJson({ other: { role: "Primary" } }));
-  const refused = await run(["lead"], other.env);
+  const refused = await run(["promote"], other.env);
   assert.equal(refused.code, 4);
   assert.match(refused.output, /DRBD_REFUSED frankfurt is the primary/);
   assert.equal(other.called(), "");
@@ -186,6 +186,6 @@ test("an unfit replica is not promoted, and a kernel without DRBD 9 is reported"
   assert.match(old.output, /DRBD_NOT_HERE the DRBD kernel module is version 8\.4\.11/);
   assert.match((await run(["status"], pretend("9.2.8", "[]", "[]").env)).output, /DRBD_NOT_UP/);
   const odd = pretend("9.2.8", `[{ "name": "shop", "role": "Secondary" }]`);
-  assert.match((await run(["lead"], odd.env)).output, /DRBD_UNREADABLE/);
+  assert.match((await run(["promote"], odd.env)).output, /DRBD_UNREADABLE/);
   assert.equal(odd.called(), "");
 });

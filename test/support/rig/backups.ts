@@ -53,7 +53,7 @@ export async function startRigBackups(
   ...rules: readonly string[]
 ) {
   const source = `postgres://backup:copy@${rigAddressOf(primary)}/postgres`;
-  const args = [source, ...where, ...rules, "--folder", join(directory, "spool")];
+  const args = [source, ...where, ...rules, "--work-dir", join(directory, "spool")];
   const runner = await startProcess(outlastCommand("backup", "run", ...args), {
     stdio: ["ignore", "inherit", "inherit"],
   });

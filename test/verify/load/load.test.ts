@@ -91,7 +91,7 @@ async function startLoad(profiles: string, ...args: string[]): Promise<Run> {
 
 test("with all profiles on a healthy cluster, every operation succeeds on time and is recorded", async () => {
   const run = await startLoad(
-    "kernel,dns,dns-floor,pinned,keep-alive,direct",
+    "virtual-ip,dns,dns-floor,pinned,keep-alive,direct",
     "--rate=40",
     "--max-duration=2",
     "--deadline=10000",
@@ -139,7 +139,7 @@ test("an existing history is never overwritten, and wrong arguments are refused"
 });
 
 test("across a leader failure, every acknowledged entry is present and no write is sent twice", async () => {
-  const run = await startLoad("kernel,pinned,direct", "--rate", "60", "--deadline", "400");
+  const run = await startLoad("virtual-ip,pinned,direct", "--rate", "60", "--deadline", "400");
   while (run.events.filter(({ event }) => event === "load-progress").length < 2) await systemClock.sleep(20);
   const leader = await leaderOf();
   process.kill(cluster.member(leader).pid, "SIGKILL");
@@ -216,7 +216,7 @@ async function leaderOf(): Promise<(typeof LEDGER_SITES)[number]> {
 test("after an address change, dns follows the TTL, pinned follows a broken connection, and keep-alive stays", async () => {
   names.answer = { address: site(1), ttl: 1 };
   forward.point(site(1), false);
-  const run = await startLoad("dns,pinned,keep-alive,kernel", "--rate=50", "--deadline=5000");
+  const run = await startLoad("dns,pinned,keep-alive,virtual-ip", "--rate=50", "--deadline=5000");
   while (run.events.filter(({ event }) => event === "load-progress").length < 2) await systemClock.sleep(20);
   names.answer = { address: site(2), ttl: 1 };
   forward.point(site(2), true);

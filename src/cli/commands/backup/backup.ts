@@ -1,5 +1,5 @@
 // `outlast backup`: takes, schedules, lists and verifies off-site backups; docs/how-to/backup.md.
-import { Argument, Command, InvalidArgumentError } from "commander";
+import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import {
@@ -257,6 +257,11 @@ export function build(): Command {
       "--work-dir <directory>",
       "directory for WAL that is waiting to be archived, and for restore tests",
     )
+    // The systemd units that 0.1.0 installed pass --folder until `outlast install` rewrites them.
+    .addOption(new Option("--folder <directory>").hideHelp())
+    .on("option:folder", function (this: Command, directory: string) {
+      this.setOptionValueWithSource("workDir", directory, "cli");
+    })
     .action(run);
   add("list", "List base backups, restorable periods, timelines and gaps")
     .addOption(deletedOption())

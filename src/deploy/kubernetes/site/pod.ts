@@ -145,7 +145,7 @@ function backupContainer(options: SitePodOptions): object {
   return buildContainer(options, {
     name: "backup",
     role: "backup",
-    args: ["backup", "run", "-f", POD_PLAN_FILE, "--folder", directory],
+    args: ["backup", "run", "-f", POD_PLAN_FILE, "--work-dir", directory],
     settings: containerSettings("backup", directory),
     env: [tokenVariable(plan), { name: "PGPASSFILE", value: passwords }, ...unsentRecords],
     mounts: [...certificateMounts(options), ...backupMounts(plan)],

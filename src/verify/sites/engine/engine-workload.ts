@@ -1,5 +1,6 @@
 // The workload of a lab drill for an engine that Outlast's agents run. Its clients use the ledger, and its runbook
 // decides how long the fault lasts and what an operator does meanwhile.
+import { profileLabel } from "../../../core/results/profile-label.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { RecoveryPredictor } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
@@ -77,7 +78,7 @@ export const engineWorkload =
         if (strategy.drillRules.loadSettings.accounts !== undefined)
           accounts = await openDrillAccounts(drill);
         const args = Object.entries({
-          "--profiles": load.profiles.join(","),
+          "--profiles": load.profiles.map(profileLabel).join(","),
           "--rate": load.ratePerSecond,
           "--deadline": load.deadlineMs,
           "--ramp": rampMs,

@@ -35,7 +35,7 @@ function restore(archive: RigArchive, ...args: string[]) {
 }
 
 export async function restoreFromArchive(archive: RigArchive, query: string, ...args: string[]) {
-  const { code, stdout, stderr } = await restore(archive, "--ask", query, ...args);
+  const { code, stdout, stderr } = await restore(archive, "--query", query, ...args);
   assert.equal(code, 0, stderr);
   return JSON.parse(stdout);
 }

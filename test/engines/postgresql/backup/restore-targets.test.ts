@@ -44,10 +44,10 @@ test("a transaction id, a restore point, an LSN and a time each select their own
   assert.equal(await restoredNotes(archive, "--xid", xid), "first,xid");
   assert.equal(await restoredNotes(archive, "--restore-point", "release"), "first,xid,point");
   assert.equal(await restoredNotes(archive, "--lsn", lsn), "first,xid,point,lsn");
-  const atTime = await restoreFromArchive(archive, NOTES, "--at", time);
+  const atTime = await restoreFromArchive(archive, NOTES, "--target-time", time);
   assert.deepEqual(atTime.answers, ["first,xid,point,lsn,time"]);
   assert.equal(
-    await restoredNotes(archive, "--at", atTime.lastWriteAt),
+    await restoredNotes(archive, "--target-time", atTime.lastWriteAt),
     "first,xid,point,lsn,time",
     "the time of a commit includes it",
   );
@@ -103,8 +103,8 @@ test("a dropped database comes back with its last commit, and a new tablespace s
   await rm(location, { recursive: true });
 
   const query = "shop: select current_database()";
-  assert.deepEqual((await restoreFromArchive(archive, query, "--at", time)).answers, ["shop"]);
-  assert.deepEqual((await restoreFromArchive(archive, query, "--before-mistake", query)).answers, ["shop"]);
+  assert.deepEqual((await restoreFromArchive(archive, query, "--target-time", time)).answers, ["shop"]);
+  assert.deepEqual((await restoreFromArchive(archive, query, "--target-query", query)).answers, ["shop"]);
   await assert.rejects(readdir(location), { code: "ENOENT" });
 });
 
@@ -117,7 +117,7 @@ test("two clusters under one name turn status red and need --cluster, until one 
     "update pg_database set datconnlimit = -2 where datname = 'invalid'",
   );
   const [first, second] = [await archive.take(ours), await archive.take(theirs)];
-  const status = () => runOnArchive(archive, "backup", "status", "--recovery-point", "1h");
+  const status = () => runOnArchive(archive, "backup", "status", "--rpo", "1h");
   await expectRefusedRestore(archive, "TARGET_AMBIGUOUS");
   assert.equal(await restoredNotes(archive, "--cluster", first.cluster), "first");
   assert.equal((await status()).code, 1);

@@ -50,9 +50,9 @@ test("after a failover with loss, a time restores the timeline that was primary 
   await using archiver = await archive.follow(promoted);
   await archiver.archiveBatch();
 
-  assert.equal(await restoredNotes(archive, "--at", time), "first,new");
+  assert.equal(await restoredNotes(archive, "--target-time", time), "first,new");
   assert.equal(await restoredNotes(archive), "first,new,later");
-  const abandoned = await restoreFromArchive(archive, NOTES, "--at", times.lost);
+  const abandoned = await restoreFromArchive(archive, NOTES, "--target-time", times.lost);
   assert.deepEqual(abandoned.answers, ["first,lost"]);
   assert.deepEqual(
     (await readdir(join(abandoned.folder, "pg_wal"))).filter((name) => name.endsWith(".history")).sort(),
@@ -60,7 +60,7 @@ test("after a failover with loss, a time restores the timeline that was primary 
     "timeline 2 is not reused, and a standby can fetch every history",
   );
   assert.equal(await restoredNotes(archive, "--timeline", "1"), "first,lost");
-  await expectRefusedRestore(archive, "MOMENT_IN_GAP", "--at", times.down);
+  await expectRefusedRestore(archive, "MOMENT_IN_GAP", "--target-time", times.down);
   const listed = JSON.parse((await runOnArchive(archive, "backup", "list", "-o", "json")).stdout);
   assert.deepEqual(
     listed.restorable.map((period: { timeline: string }) => period.timeline),
@@ -95,7 +95,7 @@ async function switchover(archive: RigArchive) {
 test("a restore that ends before a fork descends from the timeline on which it ended", async () => {
   await using archive = await rig.archive();
   const times = await switchover(archive);
-  const { answers, folder: directory } = await restoreFromArchive(archive, NOTES, "--at", times.promoted);
+  const { answers, folder: directory } = await restoreFromArchive(archive, NOTES, "--target-time", times.promoted);
   assert.deepEqual(answers, ["first,old,last"]);
   const history = await readFile(join(directory, "pg_wal", "00000003.history"), "utf8");
   assert.deepEqual(history.match(/^\d+/gm), ["1"]);
@@ -120,15 +120,15 @@ test("the one batch that an earlier release kept of a switchover restores both t
     signal,
   );
 
-  assert.equal(await restoredNotes(archive, "--at", times.before), "first,old");
-  assert.equal(await restoredNotes(archive, "--at", times.promoted), "first,old,last");
+  assert.equal(await restoredNotes(archive, "--target-time", times.before), "first,old");
+  assert.equal(await restoredNotes(archive, "--target-time", times.promoted), "first,old,last");
   assert.match(
-    await expectRefusedRestore(archive, "TARGET_AMBIGUOUS", "--at", times.between),
+    await expectRefusedRestore(archive, "TARGET_AMBIGUOUS", "--target-time", times.between),
     /--timeline 2/,
   );
-  assert.equal(await restoredNotes(archive, "--at", times.between, "--timeline", "2"), "first,old,last");
+  assert.equal(await restoredNotes(archive, "--target-time", times.between, "--timeline", "2"), "first,old,last");
   assert.equal(
-    (await runOnArchive(archive, "backup", "status", "--recovery-point", "1h", "-o", "json")).stdout.includes(
+    (await runOnArchive(archive, "backup", "status", "--rpo", "1h", "-o", "json")).stdout.includes(
       newest.at,
     ),
     true,

@@ -28,7 +28,7 @@ const url = (user = "admin", database = "shop") =>
   `postgres://${user}:${encodeURIComponent(POSTGRESQL_PASSWORD)}@${server.host}:${server.port}/${database}?sslmode=disable`;
 
 const putBack = (...args: string[]) =>
-  runCommand(outlastCommand("put-back", ...args), { timeoutMs: TIMEOUT_MS });
+  runCommand(outlastCommand("restore-rows", ...args), { timeoutMs: TIMEOUT_MS });
 const refusedWith = (code: string) => (cause: unknown) => {
   assert.ok(cause instanceof OutlastError, String(cause));
   assert.equal(cause.failure.code, code, cause.failure.what);

@@ -27,7 +27,7 @@ test("unlogged sequences work after a restore, in every tablespace", async () =>
   const { answers } = await restoreFromArchive(
     archive,
     "postgres: select (select last_value from scratch_id_seq) || ',' || (select last_value from tickets)",
-    "--ask",
+    "--query",
     "spaced: select last_value from tickets",
   );
   assert.deepEqual(answers, ["1,42", "7"]);

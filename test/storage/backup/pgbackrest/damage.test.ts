@@ -24,7 +24,7 @@ function inRepo1(pattern: string): string {
   return file;
 }
 const segmentOf = (id: number) => inRepo1(`archive/shop/*/*/${writes.get(id)?.segment}-*`);
-const at = (id: number) => ["--at", writes.get(id)?.after ?? ""];
+const at = (id: number) => ["--target-time", writes.get(id)?.after ?? ""];
 
 async function without(path: string): Promise<AsyncDisposable> {
   await rename(path, join(rig.root, "aside"));
@@ -78,7 +78,7 @@ test("a damaged segment fails verify, and only the restores that need it", async
   } finally {
     await writeFile(file, original);
   }
-  for (const command of [["verify"], ["status", "--recovery-point", "1h"]]) {
+  for (const command of [["verify"], ["status", "--rpo", "1h"]]) {
     const { code, stdout, stderr } = await rig.outlast(["backup", ...command, ...STANZA]);
     assert.equal(code, 0, stdout + stderr);
   }
@@ -137,7 +137,7 @@ test("commits just before a failover are restored from the first segment of the 
   await writeFile(join(rig.data, "standby.signal"), "");
   await rig.start("promote");
   await insert(6);
-  assert.equal(await rows(["--at", between], ONLY_REPO1), "1,2,3,4,5,50");
+  assert.equal(await rows(["--target-time", between], ONLY_REPO1), "1,2,3,4,5,50");
   assert.equal(await rows([], ONLY_REPO1), "1,2,3,4,5,6");
 });
 

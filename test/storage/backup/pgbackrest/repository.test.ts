@@ -25,7 +25,7 @@ async function restore(name: string, ...target: string[]): Promise<string | unde
     ...STANZA,
     "--to",
     to,
-    "--ask",
+    "--query",
     ROWS,
     "-o",
     "json",
@@ -39,8 +39,8 @@ async function restore(name: string, ...target: string[]): Promise<string | unde
 async function scheduledTest(query: string): Promise<string> {
   const done = new AbortController();
   let log = "";
-  const args = ["backup", "run", ...STANZA, "--prove-every", "1h", "--folder", join(rig.root, "tests")];
-  await runCommand(outlastCommand(...args, "--ask", ROWS, "--ask", query), {
+  const args = ["backup", "run", ...STANZA, "--restore-test-every", "1h", "--work-dir", join(rig.root, "tests")];
+  await runCommand(outlastCommand(...args, "--query", ROWS, "--query", query), {
     env: rig.env,
     signal: AbortSignal.any([signal, done.signal]),
     timeoutMs: 120_000,
@@ -112,7 +112,7 @@ test("every backup is listed under its label, with the exact system identifier",
 });
 
 test("status compares the last archived commit with the RPO objective", async () => {
-  const met = await rig.outlast(["backup", "status", ...STANZA, "--recovery-point", "1h", "-o", "json"]);
+  const met = await rig.outlast(["backup", "status", ...STANZA, "--rpo", "1h", "-o", "json"]);
   assert.equal(met.code, 0, met.stdout + met.stderr);
   const { latest } = JSON.parse(met.stdout) as { latest: string };
   assert.ok(latest > (times.get("after 7") ?? "") && latest <= (times.get("after 8") ?? ""), latest);
@@ -120,7 +120,7 @@ test("status compares the last archived commit with the RPO objective", async ()
 
 test("a scheduled restore test counts only if its validation queries pass", async () => {
   const status = async () =>
-    (await rig.outlast(["backup", "status", ...STANZA, "--recovery-point", "1h", "--prove-every", "1h"]))
+    (await rig.outlast(["backup", "status", ...STANZA, "--rpo", "1h", "--restore-test-every", "1h"]))
       .code;
   assert.match(
     await scheduledTest("postgres: select count(*) from orders where id = 6"),
@@ -148,7 +148,7 @@ for (const [time, rows] of [
   ["after 7", "1,2,3,4,5,7"],
 ] as const)
   test(`a restore to the time ${time} has the rows ${rows}`, async () => {
-    assert.equal(await restore(time, "--at", times.get(time) ?? ""), rows);
+    assert.equal(await restore(time, "--target-time", times.get(time) ?? ""), rows);
   });
 
 test("a differential backup is restored by its label", async () => {
@@ -165,7 +165,7 @@ test("commands that would write, an unknown stanza and a wrong cipher are refuse
   for (const [args, env, error] of [
     [["backup", "init", ...STANZA], {}, /REPOSITORY_READ_ONLY/],
     [["backup", "now", ...STANZA], {}, /REPOSITORY_READ_ONLY/],
-    [["backup", "run", ...STANZA, "--prove-every", "1h", "--keep-last", "1"], {}, /USAGE/],
+    [["backup", "run", ...STANZA, "--restore-test-every", "1h", "--keep-last", "1"], {}, /USAGE/],
     [["backup", "list", "--repository", "pgbackrest:other"], {}, /PGBACKREST_STANZA_MISSING .*"other"/],
     [["backup", "list", "--repository", "pgbackrest:../x"], {}, /REPOSITORY_NOT_UNDERSTOOD/],
     [
@@ -194,7 +194,7 @@ test("WAL that pgBackRest's own retention has expired is not reported as damage"
     ...STANZA,
     "--to",
     join(rig.root, "gone"),
-    "--at",
+    "--target-time",
     times.get("after 7") ?? "",
   ]);
   assert.match(refused.stderr, /MOMENT_IN_GAP/);

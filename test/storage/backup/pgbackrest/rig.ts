@@ -110,7 +110,7 @@ export function commandsOf(rig: () => PgbackrestRig) {
         ...STANZA,
         "--to",
         join(rig().root, `restored-${(restores += 1)}`),
-        "--ask",
+        "--query",
         ROWS,
         "-o",
         "json",
@@ -126,7 +126,7 @@ export function commandsOf(rig: () => PgbackrestRig) {
   }
 
   async function fails(command: string, message: RegExp, env = {}): Promise<void> {
-    const objective = command === "status" ? ["--recovery-point", "1h"] : [];
+    const objective = command === "status" ? ["--rpo", "1h"] : [];
     const { code, stdout, stderr } = await rig().outlast(["backup", command, ...STANZA, ...objective], env);
     assert.equal(code, 1, stdout + stderr);
     assert.match(stdout + stderr, message);

@@ -33,7 +33,7 @@ test("after a stanza upgrade both clusters restore", async () => {
   await rig.archive();
   const cluster = await rig.sql("select system_identifier from pg_control_system()");
   assert.equal(await rows(["--cluster", cluster]), "100");
-  assert.equal(await rows(["--at", beforeUpgrade]), "1,2");
+  assert.equal(await rows(["--target-time", beforeUpgrade]), "1,2");
 });
 
 test("a backup with page checksum errors fails status and verify", async () => {

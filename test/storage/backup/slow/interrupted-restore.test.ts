@@ -39,8 +39,8 @@ describe("PostgreSQL", () => {
   const QUERY = "select count(*) || ' ' || sum(hashtext(note)::bigint) as answer from large";
   const targets: { readonly at: string; readonly answer: unknown }[] = [];
   const restore = (to: string, targetIndex = 0, query = QUERY) =>
-    ["restore", ...where("shop"), "--to", to, "--at", targets[targetIndex]?.at ?? ""].concat(
-      "--ask",
+    ["restore", ...where("shop"), "--to", to, "--target-time", targets[targetIndex]?.at ?? ""].concat(
+      "--query",
       `shop: ${query}`,
     );
   /** Detects that PostgreSQL has begun WAL replay: it has renamed `backup_label`. */
@@ -60,11 +60,11 @@ describe("PostgreSQL", () => {
       "run",
       url,
       ...where("shop"),
-      "--recovery-point",
+      "--rpo",
       "5s",
       "--restore-test-every",
       "never",
-      "--folder",
+      "--work-dir",
       join(root, "spool"),
     ];
     await using runner = await startProcess(outlastCommand(...args), {
@@ -191,7 +191,7 @@ describe("MariaDB", () => {
   for (const ending of ENDINGS)
     test(`${ending} while a table is loaded: earlier tables are not loaded again`, async () => {
       const to = newDirectory();
-      const args = ["restore", ...where("till"), "--to", to, "--ask", `shop: ${QUERY}`];
+      const args = ["restore", ...where("till"), "--to", to, "--query", `shop: ${QUERY}`];
       await interruptWhen(args, ending, async () => ((await fileSize(join(to, "shop", "d.ibd"))) ?? 0) > 1e6);
       const { answer, output } = await runRestore(args);
       assert.equal(answer, wanted);
@@ -213,7 +213,7 @@ describe("files", () => {
   for (const ending of ENDINGS)
     test(`${ending} while files are fetched: exactly the backed-up files are restored`, async () => {
       const to = newDirectory();
-      const args = ["restore", ...where("uploads"), "--to", to, "--ask", "files: *"];
+      const args = ["restore", ...where("uploads"), "--to", to, "--query", "files: *"];
       await interruptWhen(args, ending, async () => {
         const [created = "none"] = await listDirectory(to);
         return (await listDirectory(join(to, created))).length > 0;

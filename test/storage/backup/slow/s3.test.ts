@@ -81,7 +81,7 @@ test("the database is restored after an attacker with the access keys deletes ev
   const deleted = clock.wall();
   await runCommandOk(outlast("backup", "init"), { env, signal }); // a later repository at the same path must not interfere
   const restore = outlast("restore", "--to", join(root, "back"), "--with-deleted", deleted);
-  const { stdout } = await runCommandOk([...restore, "--ask", "shop: select count(*) from orders"], {
+  const { stdout } = await runCommandOk([...restore, "--query", "shop: select count(*) from orders"], {
     env,
     signal,
   });

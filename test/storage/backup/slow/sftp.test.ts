@@ -51,7 +51,7 @@ test("a backup is stored on an SSH server and restored from it", async () => {
     "restore",
     "--to",
     join(root, "back"),
-    "--ask",
+    "--query",
     "shop: select count(*) from orders",
   );
   const { stdout } = await runCommandOk(restore, { env, signal });

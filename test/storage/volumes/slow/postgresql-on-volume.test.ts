@@ -31,7 +31,7 @@ async function site(undo: AsyncDisposableStack, root: string, name: string, list
   const directory = join(root, name);
   const at = join(root, `${name}-disk`);
   const options = `volume serve --folder ${directory} --name data --size 512MiB`.split(" ");
-  const addressArgs = ["--listen", `127.0.0.1:${listen}`, "--other", `127.0.0.1:${other}`];
+  const addressArgs = ["--listen", `127.0.0.1:${listen}`, "--peer", `127.0.0.1:${other}`];
   const volume = await startProcess(outlastCommand(...options, ...addressArgs), {
     stdio: ["ignore", "ignore", "inherit"],
   });

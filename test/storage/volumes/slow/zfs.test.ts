@@ -26,7 +26,7 @@ describe("ZFS snapshots", { skip: !isRealRoot() && "only root mounts" }, () => {
   const volume = (commandLine: string) =>
     zfs.run(outlastCommand("volume", ...commandLine.split(" "), "--zfs"));
   const ship = (name: string) => volume(`ship --from paris/${name} --to rome/${name} --keep 2 --once`);
-  const snapshots = async (name: string) => (await well(volume(`copies --in rome/${name}`))).split("\n");
+  const snapshots = async (name: string) => (await well(volume(`snapshots --in rome/${name}`))).split("\n");
   const write = (name: string, text: string) =>
     sh(`for f in /run/paris/${name}/n /run/paris/${name}/log/n; do echo ${text} >$f; sync $f; done`);
 
@@ -43,7 +43,7 @@ describe("ZFS snapshots", { skip: !isRealRoot() && "only root mounts" }, () => {
     const retained = await snapshots("shop");
     assert.equal(retained.length, 2);
     await well(volume("open --in rome/shop --as rome/new"));
-    await well(volume(`open --in rome/shop --as rome/old --at ${retained[0]}`));
+    await well(volume(`open --in rome/shop --as rome/old --target-time ${retained[0]}`));
     await well(ship("shop")); // the old site is back, and its oldest snapshot is due for pruning
     assert.equal(
       await sh("cd /run/rome; touch new/log/more; cat new/n new/log/n old/n old/log/n | xargs"),

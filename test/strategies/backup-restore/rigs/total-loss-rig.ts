@@ -44,7 +44,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     directory,
     primary,
     args,
-    "--recovery-point",
+    "--rpo",
     point,
     "--restore-test-every",
     "never",

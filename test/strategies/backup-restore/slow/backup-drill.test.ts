@@ -10,7 +10,7 @@ import { outlastCommand, runCommand } from "../../../../src/platform/runtime/pro
 
 const TIMEOUT_MS = 560_000;
 /** A light load, because the restore being measured already keeps the machine busy. */
-const LOAD = "--rate 10 --profiles kernel --before 1 --hold 4 --after 2 --seed 7 -o json".split(" ");
+const LOAD = "--rate 10 --profiles virtual-ip --before 1 --hold 4 --after 2 --seed 7 -o json".split(" ");
 
 async function drillOf(scenario: string, example = "backup-restore"): Promise<DrillResult["status"]> {
   const evidence = mkdtempSync(join(tmpdir(), `outlast-${scenario}-`));

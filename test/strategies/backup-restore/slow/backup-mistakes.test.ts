@@ -9,7 +9,7 @@ import type { DrillResultList, DrillStatus } from "../../../../src/core/results/
 import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 
 const TIMEOUT_MS = 560_000;
-const LOAD = "--rate 10 --profiles kernel --before 1 --hold 4 --after 2 --seed 7 -o json".split(" ");
+const LOAD = "--rate 10 --profiles virtual-ip --before 1 --hold 4 --after 2 --seed 7 -o json".split(" ");
 
 interface Drilled {
   readonly code: number | null;
@@ -27,7 +27,7 @@ function held({ code, status }: Drilled): void {
 
 function isBack(drilled: Drilled): void {
   held(drilled);
-  const output = drilled.outputOf("put-back");
+  const output = drilled.outputOf("restore-rows");
   const back = Number(/entries: (\d+) rows restored/.exec(output)?.[1]);
   assert.ok(back > 10, output);
   const { lostAcknowledgedWrites: lost } = drilled.status;

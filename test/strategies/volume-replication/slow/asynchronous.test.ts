@@ -11,7 +11,7 @@ import { outlastCommand, runCommand } from "../../../../src/platform/runtime/pro
 import { btrfsDiskObstacle } from "../../../../src/storage/volumes/asynchronous/disk.ts";
 
 const skip = (await btrfsDiskObstacle())?.message ?? false;
-const LOAD = "--site paris --rate 15 --after 2 --seed 7 --profiles kernel -o json".split(" ");
+const LOAD = "--site paris --rate 15 --after 2 --seed 7 --profiles virtual-ip -o json".split(" ");
 
 async function drill(...options: string[]) {
   const evidence = mkdtempSync(join(tmpdir(), "outlast-copied-drill-"));

@@ -43,7 +43,7 @@ function etcdCredentials(host: LabHost): string[] {
 /** The backup scheduler that `outlast install` sets up at every data site. Here it first waits for the repository. */
 export const backupSchedulerProcess = (plan: Plan, host: LabHost): LabProcessSpec => {
   const directory = `${hostDiskPath(host)}/backup`;
-  const run = outlastCommand("backup", "run", "-f", LAB_PLAN_FILE, "--folder", directory);
+  const run = outlastCommand("backup", "run", "-f", LAB_PLAN_FILE, "--work-dir", directory);
   const credentials = plan.certificates === "none" ? [] : etcdCredentials(host);
   return {
     name: "backup",

@@ -2,7 +2,7 @@
 // keeps serving. It acts as the operator, who restores the last good point in time to a separate directory and copies
 // the lost rows back (docs/how-to/restore.md).
 //
-//    mistake ─► its WAL is archived ─► outlast restore --before-mistake ─► outlast put-back into the live database
+//    mistake ─► its WAL is archived ─► outlast restore --target-query ─► outlast restore-rows into the live database
 import type { LedgerMistake } from "../../../../engines/contracts/engine.ts";
 import type { RestoredBackup } from "../../contract.ts";
 import {
@@ -37,7 +37,7 @@ export function mistakeRunbook(context: BackupDrill): BackupRunbook {
       const primary = backups.primary();
       const sideRestore = await restoreBesideLive(
         primary,
-        ["--before-mistake", installer.lastGoodQuery],
+        ["--target-query", installer.lastGoodQuery],
         context,
       );
       backups.report("copying the lost rows into the live database");

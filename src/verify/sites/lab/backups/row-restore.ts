@@ -52,6 +52,6 @@ export async function restoreLostRows(
   const liveDatabase = installer.localSocketUrl(memberDirectoryOnHost(context.topology, site));
   // The ledger's clients keep writing to the same keys, and their values must stay.
   const choices = ["--assume-updated", "ledger.entries", "--yes"];
-  const argv = context.outlast("put-back", "--from", directory, "--into", liveDatabase, ...choices);
-  await runOperatorCommandOk(site, "put-back", argv, ROW_RESTORE_TIMEOUT_MS, context);
+  const argv = context.outlast("restore-rows", "--from", directory, "--into", liveDatabase, ...choices);
+  await runOperatorCommandOk(site, "restore-rows", argv, ROW_RESTORE_TIMEOUT_MS, context);
 }
