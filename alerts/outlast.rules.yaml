@@ -222,20 +222,6 @@ groups:
         annotations:
           summary: Failover readiness has not been verified recently
           next: Run 'outlast status'; it names the site whose agent does not answer or whose checks do not finish.
-      - alert: OutlastSiteProblem
-        expr: outlast_site_problem{severity="blocking"} == 1
-        for: 15s
-        labels: { severity: critical }
-        annotations:
-          summary: "Site {{ $labels.place }} cannot serve clients, be promoted or rejoin: {{ $labels.code }}"
-          next: Run 'outlast status'; it prints the cause and the remedy.
-      - alert: OutlastSiteWarning
-        expr: outlast_site_problem{severity="warning"} == 1
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: "Site {{ $labels.place }} needs attention: {{ $labels.code }}"
-          next: Run 'outlast status'; it prints the cause and the remedy.
   - name: outlast-balancers
     rules:
       - alert: OutlastBalancerDown
@@ -348,26 +334,25 @@ groups:
         annotations:
           summary: The {{ $labels.place }} last passed before a change of plan or engine version
           next: Run it again. 'outlast status' prints what has changed.
-  # Every problem that a status lists fires one of these, whether or not a rule above describes it too. The problems of a
-  # workload's sites are left to OutlastSiteProblem and OutlastSiteWarning.
+  # Every problem that a status lists fires one of these, whether or not a rule above describes it too.
   - name: outlast-problems
     rules:
       - alert: OutlastProblem
-        expr: outlast_problem{severity="failing"} == 1 unless on (workload, place, code) outlast_site_problem{severity="blocking"}
+        expr: outlast_problem{severity="failing"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The status of the {{ $labels.subject }} is failing: {{ $labels.code }}"
           next: Run 'outlast status' or 'outlast backup status'; it prints the cause and the remedy.
       - alert: OutlastCheckNotRun
-        expr: outlast_problem{severity="unknown"} == 1 unless on (workload, place, code) outlast_site_problem
+        expr: outlast_problem{severity="unknown"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The status of the {{ $labels.subject }} is unknown, because a check cannot run: {{ $labels.code }}"
           next: Run 'outlast status' or 'outlast backup status'; it prints the cause and the remedy.
       - alert: OutlastWarning
-        expr: outlast_problem{severity="warning"} == 1 unless on (workload, place, code) outlast_site_problem
+        expr: outlast_problem{severity="warning"} == 1
         for: 30m
         labels: { severity: warning }
         annotations:

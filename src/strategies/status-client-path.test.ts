@@ -8,7 +8,8 @@ import {
 import type { ServedPort } from "../core/api/client-path.ts";
 import { blockingProblem, type SiteProblem } from "../core/failover/site-problem.ts";
 import { statusLines } from "../failover/status/status-lines.ts";
-import { workloadSamples } from "../failover/status/workload-metrics.ts";
+import { problemSamples } from "../core/problem.ts";
+import { workloadProblems } from "../failover/status/problems.ts";
 import { aggregateStatus } from "./status.ts";
 
 const PORT: ServedPort = {
@@ -67,10 +68,10 @@ test("a blocked port is a problem in the metrics too, and availability is unknow
   const { summary, status } = statusWith({ blockedFrom: ["london"] }, [BLOCKED]);
   assert.deepEqual(summary, [false, "Unknown", "ClientPortBlocked", "local"]);
   assert.deepEqual(
-    workloadSamples(status, null).flatMap(({ name, labels }) =>
-      name === "outlast_site_problem" ? [labels] : [],
+    problemSamples("workload", workloadProblems(status)).flatMap(({ labels }) =>
+      labels?.["place"] === undefined ? [] : [labels],
     ),
-    [{ place: "paris", code: "CLIENT_PORT_BLOCKED", severity: "blocking" }],
+    [{ subject: "workload", place: "paris", code: "CLIENT_PORT_BLOCKED", severity: "failing" }],
   );
   const partly = statusWith({ blockedFrom: ["london"], reachedFrom: ["frankfurt"] }, [BLOCKED]);
   assert.deepEqual(partly.summary, [false, "True", "PrimaryServes", "outside"]);

@@ -15,10 +15,7 @@ import { strategyOf } from "./table.ts";
 const WALL = "2026-11-22T10:00:00.000Z";
 const samples = (responses: Parameters<typeof aggregateStatus>[1]) =>
   workloadSamples(
-    aggregateStatus(examplePostgresPlan(), responses, {
-      wall: WALL,
-      lastDrill: { summary: 'drill "x"', failed: false },
-    }),
+    aggregateStatus(examplePostgresPlan(), responses, { wall: WALL, lastDrill: null }),
     strategyOf(examplePostgresPlan()).maxLagMs,
   );
 
@@ -30,7 +27,7 @@ test("every workload metric is reported once", () => {
     exporter === "workload" ? [name] : [],
   );
   assert.deepEqual(
-    [...metricNames, "outlast_step_running", "outlast_site_problem"].toSorted(),
+    [...metricNames, "outlast_step_running"].toSorted(),
     listed.toSorted(),
   );
 });
@@ -40,7 +37,11 @@ test("unknown values are omitted, and unknown states are reported as such", () =
   assert.doesNotMatch(text, /outlast_lag_seconds/);
   assert.match(text, /outlast_condition\{type="Available",status="Unknown"\} 1/);
   assert.match(text, /outlast_as_promised\{answer="unknown"\} 1/);
-  assert.match(text, /outlast_last_proof\{proof="drill \\"x\\""\} 1/);
+});
+
+test("quotes in a label's value are escaped", () => {
+  const labels = { workflow: 'drill "x"', step: "" };
+  assert.match(formatMetrics([{ name: "outlast_step_running", labels, value: true }]), /workflow="drill \\"x\\""/);
 });
 
 test("with asynchronous replication, the lag bound is the RPO objective", () => {

@@ -137,12 +137,10 @@ export const METRICS = {
   ),
   outlast_site_answers: workload("1 if the site's agent answers", "place"),
   outlast_can_take_over: workload("1 for a standby that has recently passed every readiness check", "place"),
-  outlast_site_problem: workload("1 for each problem that a site has now", "place", "code", "severity"),
   outlast_disagreements: workload(
     "Number of disagreements between agents about the epoch, the primary or the consensus store",
   ),
   outlast_step_running: workload("1 for the running workflow and its current step", "workflow", "step"),
-  outlast_last_proof: workload("1 for the most recent workflow, failover or drill result", "proof"),
   outlast_backups: backup("Number of restorable backups"),
   outlast_backup_age_seconds: backup(
     "Current RPO of the backups: seconds since the latest recoverable point in time",

@@ -3,7 +3,6 @@ import type { MetricSample } from "../../core/api/metrics-text.ts";
 import {
   CONDITION_TYPES,
   type WorkloadPhase,
-  type SiteStatus,
   type WorkloadStatus,
 } from "./workload-status.ts";
 
@@ -18,23 +17,9 @@ const PHASES = {
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);
 const CERTAINTY_VALUES = { yes: true, no: false, unknown: null } as const;
 
-function siteSamples({ site, canTakeOver, problems }: SiteStatus): MetricSample[] {
-  const distinct = new Map(problems.map(({ code, severity }) => [`${code} ${severity}`, { code, severity }]));
-  return [
-    { name: "outlast_can_take_over", labels: { place: site }, value: canTakeOver === "yes" },
-    ...[...distinct.values()].map(
-      (labels): MetricSample => ({
-        name: "outlast_site_problem",
-        labels: { place: site, ...labels },
-        value: true,
-      }),
-    ),
-  ];
-}
-
 /** `lagBoundMs` is the acceptable replication lag, or null if there is no bound. */
 export function workloadSamples(status: WorkloadStatus, lagBoundMs: number | null): MetricSample[] {
-  const { conditions, survives, lag, sites, running, lastProof } = status;
+  const { conditions, survives, lag, sites, running } = status;
   const lastSyncMs = lag?.lastSyncTime == null ? null : Date.parse(lag.lastSyncTime);
   return [
     ...Object.keys(PHASES).map((phase) => ({
@@ -75,7 +60,11 @@ export function workloadSamples(status: WorkloadStatus, lagBoundMs: number | nul
       labels: { place: site },
       value: isResponding,
     })),
-    ...sites.flatMap(siteSamples),
+    ...sites.map(({ site, canTakeOver }) => ({
+      name: "outlast_can_take_over" as const,
+      labels: { place: site },
+      value: canTakeOver === "yes",
+    })),
     { name: "outlast_disagreements", value: status.disagreements.length },
     ...(running === null
       ? []
@@ -86,8 +75,5 @@ export function workloadSamples(status: WorkloadStatus, lagBoundMs: number | nul
             value: true,
           },
         ]),
-    ...(lastProof === null
-      ? []
-      : [{ name: "outlast_last_proof" as const, labels: { proof: lastProof }, value: true }]),
   ];
 }

@@ -77,12 +77,6 @@ const replicated = (fault: Series, firesWithinS = 5): RuleCase => ({
 });
 const distributed = (fault: Series): RuleCase => ({ healthy: DISTRIBUTED, fault, firesWithinS: 5 });
 
-const problem = (code: string, severity: string, firesWithinS: number): RuleCase =>
-  replicated(
-    { [workload("outlast_site_problem", `,place="london",code="${code}",severity="${severity}"`)]: 1 },
-    firesWithinS,
-  );
-
 /** A balancer's series of 0 or 1, which has the other value during the fault. */
 function balancerCase(name: string, labels: string, healthy: 0 | 1, firesWithinS: number): RuleCase {
   const series = `${name}{job="outlast-balancer",instance="10.77.1.1:7500"${labels}}`;
@@ -255,8 +249,6 @@ export const RULE_CASES: Readonly<Record<string, readonly RuleCase[]>> = {
       firesWithinS: 32,
     },
   ],
-  OutlastSiteProblem: [problem("DISK_FULL", "blocking", 17)],
-  OutlastSiteWarning: [problem("DISK_LOW", "warning", 302)],
   OutlastBalancerDown: [balancerCase("up", "", 1, 32)],
   OutlastDnsProviderFailing: [
     balancerCase("outlast_balancer_provider_published", ',provider="route53/Z1"', 1, 122),
