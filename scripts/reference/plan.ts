@@ -1,5 +1,4 @@
-// Generates the plan reference, docs/reference/plan.md, from the plan's schema, descriptions and aliases.
-import { KEY_ALIASES } from "../../src/plan/schema/aliases.ts";
+// Generates the plan reference, docs/reference/plan.md, from the plan's schema and descriptions.
 import { describeKey } from "../../src/plan/descriptions/table.ts";
 import { plainPlanSchema, type SchemaNode } from "../../src/plan/schema/json-schema.ts";
 import { ADDED_BY_KUBERNETES } from "../../src/plan/schema/document.ts";
@@ -43,7 +42,6 @@ plan.yaml:11:46 spec.links[1].roundTrip: expected a duration such as "10ms", got
 - Durations (\`250ms\`, \`5s\`, \`1m30s\`, \`2 min\`, \`1h\`, \`7d\`), percentages (\`0.1%\`), sizes (\`20GiB\`) and bandwidths (\`100Mbit/s\`) need a unit.
 - A file holds one plan, in UTF-8. It may be JSON, or use YAML merge keys (\`<<: *name\`). The output of \`kubectl get\` is
   accepted too, including a list that contains exactly one plan.
-- Some keys have an older alias. Both spellings mean the same, and setting both is an error.
 - For completion in an editor, put \`# yaml-language-server: $schema=PATH/plan.schema.json\` on the first line. The
   [JSON Schema](../plan.schema.json) is in \`docs/\`.
 - A plan with \`engine: recipe\` runs only in a lab. It has \`sites\`, \`regions\`, \`links\`, \`clientRoundTrip\` and
@@ -124,11 +122,9 @@ function defaultOf({ path, nodes, required }: Key): string {
 
 function rowOf(key: Key): string {
   const { path, nodes, kinds } = key;
-  const alias = KEY_ALIASES.find((each) => `${each.parent}.${each.key}` === path)?.alias;
   const description = [
     describeKey(path).text,
     ...(kinds.length === 0 ? [] : [`Applies to: ${kinds.map(code).join(", ")}.`]),
-    ...(alias === undefined ? [] : [`Alias: ${code(alias)}.`]),
   ];
   const cells = [
     code(path),

@@ -89,11 +89,11 @@ export const layoutDocument = (plan: SiteLayout) => ({
 export const objectivesDocument = (plan: Pick<Plan, "objectives">) =>
   plan.objectives.map((objective) => ({
     survive: objective.survive,
-    recoveryTime: formatDurationMs(objective.recoveryTimeMs),
-    recoveryPoint: formatDurationMs(objective.recoveryPointMs),
+    rto: formatDurationMs(objective.recoveryTimeMs),
+    rpo: formatDurationMs(objective.recoveryPointMs),
   }));
 
-/** The plan in its written shape, without what is absent. Keys that have an alias use it, because earlier releases know no other. */
+/** The plan in its written shape, without what is absent. */
 function documentOf(plan: Plan) {
   const { balancer, workload } = plan;
   return {
@@ -170,7 +170,7 @@ const timesOf = ({ schedule, recoveryPointMs }: Pick<BackupSpec, "schedule" | "r
   ...(schedule.kind === "every"
     ? { every: formatDurationMs(schedule.ms) }
     : { schedule: { cron: schedule.pattern, timeZone: schedule.timeZone } }),
-  recoveryPoint: formatDurationMs(recoveryPointMs),
+  rpo: formatDurationMs(recoveryPointMs),
 });
 const queriesOf = (restoreTest: BackupSpec["proof"]): string[] =>
   (restoreTest?.queries ?? []).map(({ database, text }) => `${database}: ${text}`);
@@ -190,13 +190,13 @@ function backupOf({ storage: repository, proof: restoreTest, with: companions = 
     ...timesOf(backup),
     keep: backup.keep,
     ...(backup.verifiesData === undefined ? {} : { verifyData: backup.verifiesData }),
-    ...(backup.hasTestsOff === true ? { proof: { every: "never" } } : {}),
+    ...(backup.hasTestsOff === true ? { restoreTest: { every: "never" } } : {}),
     ...(restoreTest === null
       ? {}
       : {
-          proof: {
+          restoreTest: {
             every: formatDurationMs(restoreTest.everyMs),
-            ask: queriesOf(restoreTest),
+            queries: queriesOf(restoreTest),
           },
         }),
     ...(companions.length === 0
@@ -206,7 +206,7 @@ function backupOf({ storage: repository, proof: restoreTest, with: companions = 
             name,
             source,
             ...timesOf(each),
-            ask: queriesOf(each.proof),
+            queries: queriesOf(each.proof),
             after,
           })),
         }),

@@ -6,7 +6,6 @@ import { findPlan } from "./find-plan.ts";
 import { nameRules } from "./rules/names.ts";
 import { numberRules } from "./rules/numbers.ts";
 import { type KeyPosition, readYaml } from "../platform/yaml/read-yaml.ts";
-import { PLAN_SPELLINGS } from "./schema/aliases.ts";
 import { type PlanDocument, planDocumentSchema } from "./schema/document.ts";
 import { toPlan } from "./to-plan.ts";
 
@@ -31,10 +30,7 @@ interface OmittedValues {
 
 /** `omitted` has the values of keys that the plan does not state. */
 export function parsePlanSource(text: string, fileName: string, omitted: OmittedValues = {}): PlanSource {
-  const yaml = readYaml(text, fileName, "a plan", planDocumentSchema, {
-    find: findPlan,
-    spellings: PLAN_SPELLINGS,
-  });
+  const yaml = readYaml(text, fileName, "a plan", planDocumentSchema, { find: findPlan });
   const { raw, value: document, locate } = yaml;
   if (document !== null) {
     document.spec.workload.databases ??= omitted.databases;

@@ -6,7 +6,6 @@ import type { PlanPath } from "../../core/plan/violation.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { formatYamlPath } from "../../platform/yaml/finding.ts";
 import { formatPlan } from "../format.ts";
-import { respellKeys } from "../schema/aliases.ts";
 import { isMap } from "../../platform/yaml/fields.ts";
 
 export interface PlanChange {
@@ -35,7 +34,7 @@ export function withLinksLike<Layout extends SiteLayout>(plan: Layout, model: Si
   return links.length === plan.links.length ? { ...plan, links } : plan;
 }
 
-const settingsOf = (plan: Plan): unknown => respellKeys(parse(formatPlan(plan)), "key").value;
+const settingsOf = (plan: Plan): unknown => parse(formatPlan(plan));
 
 const isScalar = (value: unknown): boolean => typeof value !== "object";
 const isShown = (value: unknown): boolean =>

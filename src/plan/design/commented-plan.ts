@@ -1,4 +1,4 @@
-// Writes a plan for people to edit: standard spellings, no keys that follow from others, and a comment on each choice.
+// Writes a plan for people to edit: no keys that follow from others, and a comment on each choice.
 // Comments are attached to the YAML document, so no text in them can become part of the plan. Pure.
 import { Document, isCollection, isMap, isNode, isScalar, isSeq, parse } from "yaml";
 import type { Plan } from "../../core/plan/plan.ts";
@@ -6,7 +6,6 @@ import { backupSchemesOf } from "../../storage/backup/drivers.ts";
 import { formatPlan } from "../format.ts";
 import { missingBackup } from "../missing-backup.ts";
 import { parsePlan } from "../parse.ts";
-import { respellKeys } from "../schema/aliases.ts";
 
 /** These follow from other keys in the plans that `deriveVariant` makes from requirements. */
 const OMITTED = [
@@ -111,7 +110,7 @@ export function withBackups(plan: Plan): Plan {
 
 export function commentedPlan(plan: Plan, { header = [], links = [] }: PlanComments = {}): string {
   // kubectl and Ansible read YAML 1.1, in which an unquoted name such as no or on is a boolean.
-  const document = new Document(respellKeys(parse(formatPlan(plan)), "key").value, { compat: "yaml-1.1" });
+  const document = new Document(parse(formatPlan(plan)), { compat: "yaml-1.1" });
   for (const key of OMITTED) document.deleteIn(pathOf(key));
   const itemsOf = (key: string): unknown[] => {
     const list = document.getIn(pathOf(key), true);

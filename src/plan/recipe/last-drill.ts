@@ -10,7 +10,6 @@ import type { DrillEvidence, DrillRecord, RecipeRecord } from "../analysis/drill
 import { type DrilledPlan, type DrillReview, reviewDrillsWith } from "../analysis/last-drill.ts";
 import { changedSettings, type PlanChange, withLinksLike } from "../analysis/plan-changes.ts";
 import { layoutDocument, objectivesDocument } from "../format.ts";
-import { respellKeys } from "../schema/aliases.ts";
 import { readRecipePlanYaml, type RecipeLayout, toRecipeLayout } from "./parse.ts";
 import { drillProofSubject, type ProofSubject } from "../../storage/proof/subject.ts";
 
@@ -19,8 +18,7 @@ const RECIPE_KEY = ["spec", "workload", "recipe"];
 /** A preset matters only through the settings that it yields. */
 function settingsOf(layout: RecipeLayout, settings: RecipeSettings): unknown {
   const workload = { settings, failoverTimeout: formatDurationMs(layout.failoverTimeoutMs) };
-  const spec = { ...layoutDocument(layout), workload, objectives: objectivesDocument(layout) };
-  return respellKeys({ spec }, "key").value;
+  return { spec: { ...layoutDocument(layout), workload, objectives: objectivesDocument(layout) } };
 }
 
 /** Evidence keeps only the digest of an application file, because the file may hold credentials. */

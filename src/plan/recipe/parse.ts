@@ -14,7 +14,6 @@ import { readApplicationFile } from "../application/read-file.ts";
 import { findPlan } from "../find-plan.ts";
 import { unusedEndpointRules } from "../rules/east-west.ts";
 import { nameRules } from "../rules/names.ts";
-import { PLAN_SPELLINGS } from "../schema/aliases.ts";
 import { validatedDurationMs } from "../schema/validated.ts";
 import { toObjectives, toSiteLayout } from "../to-plan.ts";
 import { type RecipePlanDocument, recipePlanSchema } from "./schema.ts";
@@ -86,7 +85,7 @@ export function toRecipeLayout({ metadata, spec }: RecipePlanDocument): RecipeLa
 }
 
 export const readRecipePlanYaml = (text: string, file: string) =>
-  readYaml(text, file, "a plan", recipePlanSchema, { find: findPlan, spellings: PLAN_SPELLINGS });
+  readYaml(text, file, "a plan", recipePlanSchema, { find: findPlan });
 
 function toRecipePlan(
   document: RecipePlanDocument,

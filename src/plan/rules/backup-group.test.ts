@@ -20,7 +20,7 @@ const messages = (text: string): string => {
 test("related backup sources survive a round trip through the formatter", () => {
   const text = written(
     '{ name: uploads, source: "file:///srv/uploads", every: 15m, after: [shop] }',
-    '{ name: keys, source: "etcd://backup@keys.example.test", after: [uploads, shop], ask: ["etcd: /"] }',
+    '{ name: keys, source: "etcd://backup@keys.example.test", after: [uploads, shop], queries: ["etcd: /"] }',
   );
   const parsed = parsePlan(text, "p");
   assert.ok("plan" in parsed, messages(text));
@@ -48,7 +48,7 @@ test("backup sources need unique names and an acyclic restore order", () => {
       [`{ name: a, ${files}, after: [b] }`, `{ name: b, ${files}, after: [a] }`],
       /with: the 'after' dependencies form a cycle/,
     ],
-    [[`{ name: a, ${files}, recoveryPoint: 10s }`], /with\[0\]\.recoveryPoint: file has no log/],
+    [[`{ name: a, ${files}, rpo: 10s }`], /with\[0\]\.rpo: file has no log/],
     [[`{ name: a, source: "redis://x" }`], /with\[0\]\.source: backups of redis:\/\/ are not supported/],
     [[`{ name: "a b", ${files} }`], /with\[0\]\.name: expected a name such as "uploads"/],
   ];

@@ -29,8 +29,8 @@ function errors(change: Change): string {
   return ("errors" in found ? found.errors : []).map(({ path, message }) => `${path}: ${message}`).join("\n");
 }
 
-const rto = (recoveryTime: string) => ({
-  objectives: [{ survive: "site", recoveryTime, recoveryPoint: "0s" }],
+const rto = (duration: string) => ({
+  objectives: [{ survive: "site", rto: duration, rpo: "0s" }],
 });
 const hook = (onRoleChange: Keys): Change => ({ spec: { hooks: { onRoleChange } } });
 const goesOn = { whenReplicaLost: "continue" };

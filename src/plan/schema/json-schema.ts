@@ -1,7 +1,6 @@
-// The JSON Schema of the plan file, with descriptions and aliases. Editors, the CRD and the plan reference are all made from it.
+// The JSON Schema of the plan file, with descriptions. Editors, the CRD and the plan reference are all made from it.
 // ../recipe/json-schema.ts adds the plans that name a recipe, for docs/plan.schema.json.
 import * as z from "zod";
-import { KEY_ALIASES } from "./aliases.ts";
 import { describeKey } from "../descriptions/table.ts";
 import { documentedPlanSchema } from "../balancer-only/schema.ts";
 
@@ -16,34 +15,13 @@ export interface SchemaNode {
   readonly [keyword: string]: unknown;
 }
 
-/** The schema with standard keys only, and without descriptions. */
+/** The schema without descriptions. */
 export const plainPlanSchema = (schema: z.ZodType = documentedPlanSchema): SchemaNode =>
   z.toJSONSchema(schema, { io: "input", target: "draft-2020-12" }) as SchemaNode;
 
 function descriptionOf(path: string): string {
   const entry = describeKey(path);
   return entry.default === undefined ? entry.text : `${entry.text} Default: ${entry.default}.`;
-}
-
-/** Adds the aliases of the map at `path` as properties, and constraints that allow only one spelling of each key. */
-function withAliases(node: SchemaNode, path: string): SchemaNode {
-  const aliases = KEY_ALIASES.filter(({ parent }) => parent === path);
-  if (aliases.length === 0) return node;
-  const { properties = {}, required = [], ...rest } = node;
-  const stillRequired = required.filter((name) => !aliases.some(({ key }) => key === name));
-  const added = aliases.map(({ key, alias }): [string, SchemaNode] => [
-    alias,
-    { ...properties[key], description: `Alias of \`${key}\`. Set only one of the two.` },
-  ]);
-  return {
-    ...rest,
-    properties: { ...properties, ...Object.fromEntries(added) },
-    ...(stillRequired.length === 0 ? {} : { required: stillRequired }),
-    allOf: aliases.flatMap(({ key, alias }) => [
-      { not: { required: [key, alias] } },
-      ...(required.includes(key) ? [{ anyOf: [{ required: [key] }, { required: [alias] }] }] : []),
-    ]),
-  };
 }
 
 /** A key that has a description of its own keeps it. */
@@ -53,16 +31,13 @@ export function annotated(node: SchemaNode, path: string): SchemaNode {
     const inner = path === "" ? key : `${path}.${key}`;
     return [key, { description: value.description ?? descriptionOf(inner), ...annotated(value, inner) }];
   });
-  return withAliases(
-    {
+  return {
       ...node,
       ...(properties === undefined ? {} : { properties: Object.fromEntries(keys) }),
       ...(items === undefined ? {} : { items: annotated(items, `${path}[]`) }),
       ...(oneOf === undefined ? {} : { oneOf: oneOf.map((branch) => annotated(branch, path)) }),
       ...(anyOf === undefined ? {} : { anyOf: anyOf.map((branch) => annotated(branch, path)) }),
-    },
-    path,
-  );
+};
 }
 
 function titled(schema: z.ZodType): SchemaNode {

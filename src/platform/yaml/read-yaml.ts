@@ -17,15 +17,13 @@ import { describeSchemaIssues } from "./schema-issues.ts";
 export type KeyPosition = Pick<YamlFinding, "line" | "column" | "path">;
 
 export interface YamlReadResult<T> {
-  /**
-   * The unvalidated document, with aliases replaced by their standard keys. Undefined if the file could not be parsed.
-   */
+  /** The unvalidated document, as `find` returned it. Undefined if the file could not be parsed. */
   readonly raw: unknown;
   /** Null if the document does not match the schema. */
   readonly value: T | null;
   /** `excerpt` is the part of a string that the message is about, which may be many lines below the string's start. */
   add(level: YamlFinding["level"], path: YamlPath, message: string, excerpt?: string): void;
-  /** Finds a key in standard spelling, or its nearest ancestor if the file does not have it. */
+  /** Finds a key, or its nearest ancestor if the file does not have it. */
   readonly locate: (path: YamlPath) => KeyPosition;
   /** Returns all errors and warnings so far, in file order. */
   findings(): YamlFinding[];
@@ -36,27 +34,9 @@ export type LocatedDocument =
   | { readonly at: YamlPath; readonly value: unknown }
   | { readonly problem: string };
 
-/** Describes the keys that have two spellings. The schema sees only the standard one. */
-export interface KeySpellings {
-  /** Returns the document in standard spelling, and the keys that are set in both spellings. */
-  readonly standardize: (document: unknown) => {
-    readonly value: unknown;
-    readonly conflicts: readonly { readonly path: YamlPath; readonly message: string }[];
-  };
-  readonly pathAsWritten: (document: unknown, path: YamlPath) => YamlPath;
-  readonly aliasesAt: (path: YamlPath) => readonly string[];
-}
-
-const ONE_SPELLING: KeySpellings = {
-  standardize: (value) => ({ value, conflicts: [] }),
-  pathAsWritten: (_document, path) => path,
-  aliasesAt: () => [],
-};
-
 export interface ReadYamlOptions {
   /** Locates the document within the file. */
   readonly find?: (raw: unknown) => LocatedDocument;
-  readonly spellings?: KeySpellings;
   /** Reads a number as a string if printing it would change it (3.10, 0400), for values that are used as text. */
   readonly keepNumberSpelling?: boolean;
 }
@@ -111,7 +91,6 @@ export function readYaml<S extends z.ZodType>(
   schema: S,
   {
     find = (raw) => ({ at: [], value: raw }),
-    spellings = ONE_SPELLING,
     keepNumberSpelling = false,
   }: ReadYamlOptions = {},
 ): YamlReadResult<z.output<S>> {
@@ -207,7 +186,7 @@ export function readYaml<S extends z.ZodType>(
     add("error", offsetOf(document, [], false), [], located.problem);
     return unreadable;
   }
-  const { value: raw, conflicts } = spellings.standardize(located.value);
+  const raw = located.value;
   const addAt = (
     level: YamlFinding["level"],
     path: YamlPath,
@@ -215,27 +194,18 @@ export function readYaml<S extends z.ZodType>(
     message: string,
     excerpt = "",
   ) => {
-    const writtenPath = spellings.pathAsWritten(located.value, path);
-    const start = offsetOf(document, [...located.at, ...writtenPath], atKey);
-    add(level, Math.max(start, text.indexOf(excerpt, start)), writtenPath, message);
+    const start = offsetOf(document, [...located.at, ...path], atKey);
+    add(level, Math.max(start, text.indexOf(excerpt, start)), path, message);
   };
-  for (const { path, message } of conflicts) addAt("error", path, true, message);
   const result = schema.safeParse(raw, { reportInput: true });
   if (!result.success)
-    for (const { path, message, atKey } of describeSchemaIssues(
-      schema,
-      result.error.issues,
-      spellings.aliasesAt,
-    ))
+    for (const { path, message, atKey } of describeSchemaIssues(schema, result.error.issues))
       addAt("error", path, atKey, message);
   return {
     raw,
     value: result.success ? result.data : null,
     add: (level, path, message, excerpt) => addAt(level, path, false, message, excerpt),
-    locate(path) {
-      const writtenPath = spellings.pathAsWritten(located.value, path);
-      return positionOf(keyOffsetOf(document, [...located.at, ...writtenPath]), writtenPath);
-    },
+    locate: (path) => positionOf(keyOffsetOf(document, [...located.at, ...path]), path),
     findings,
   };
 }

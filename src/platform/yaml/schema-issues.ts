@@ -60,13 +60,12 @@ function describe(issue: z.core.$ZodIssue): string {
 export function describeSchemaIssues(
   schema: z.ZodType,
   issues: readonly z.core.$ZodIssue[],
-  aliasesAt: (path: YamlPath) => readonly string[],
   base: YamlPath = [],
 ): SchemaIssue[] {
   return issues.flatMap((issue): SchemaIssue[] => {
     const path = [...base, ...pathOf(issue.path)];
     if (issue.code === "unrecognized_keys") {
-      const known = [...knownKeys(schema, path), ...aliasesAt(path)];
+      const known = knownKeys(schema, path);
       return issue.keys.map((key) => ({
         path: [...path, key],
         // The key belongs to another variant of a union, such as another strategy.
@@ -83,7 +82,7 @@ export function describeSchemaIssues(
         (inner) => inner.code === "invalid_type" && inner.input === undefined,
       );
       if (closestBranch !== undefined && lacksRequiredKey !== true)
-        return describeSchemaIssues(schema, closestBranch, aliasesAt, path);
+        return describeSchemaIssues(schema, closestBranch, path);
       return [{ path, message: issue.message, atKey: false }];
     }
     if (issue.code === "invalid_type" && issue.input === undefined && path.length > 0) {

@@ -310,7 +310,7 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
       }));
     };
     const slow = (spec: Record<string, unknown>) => {
-      spec["objectives"] = [{ survive: "site", recoveryTime: "1ms", recoveryPoint: "0s" }];
+      spec["objectives"] = [{ survive: "site", rto: "1ms", rpo: "0s" }];
     };
     const cases = [
       [planResourceNamed("taken"), "ClaimOfAnother"],
@@ -336,7 +336,7 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     await startSitePod(admin, "changed");
     await waitForCondition(admin, "changed", "Ready", "AsPromised");
     const before = await readObject(admin, "StatefulSet", "outlast-changed");
-    const objectives = [{ survive: "site", recoveryTime: "1ms", recoveryPoint: "0s" }];
+    const objectives = [{ survive: "site", rto: "1ms", rpo: "0s" }];
     await applyObject(
       admin,
       changed((spec) => Object.assign(spec, { objectives })),

@@ -29,7 +29,7 @@ spec:
     - { between: [rome, oslo], roundTrip: 1ms }
   workload: { engine: postgresql, version: "${LOCAL_SERIES}", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, candidates: [paris, rome, oslo] }
-  objectives: [{ survive: site, recoveryTime: 5s, recoveryPoint: 0s }]
+  objectives: [{ survive: site, rto: 5s, rpo: 0s }]
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
 `;
 

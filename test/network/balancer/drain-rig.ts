@@ -49,7 +49,7 @@ spec:
   workload: { engine: etcd, replicas: 3 }
   strategy: { kind: distributed, consistency: strong }
   objectives:
-    - { survive: site, recoveryTime: 60s, recoveryPoint: 0s }
+    - { survive: site, rto: 60s, rpo: 0s }
   balancer:
     hostname: ledger.example.test
     health: { http: { path: /health/ready }, interval: 1s, timeout: 900ms, fall: 2, rise: 1 }

@@ -43,9 +43,9 @@ before(async () => {
     repository: ${root}/vault
     passwordFile: ${root}/password
     every: 5m
-    proof: { ask: ["files: f*"] }
+    restoreTest: { queries: ["files: f*"] }
     with:
-      - { name: uploads, source: "file://${root}/uploads", every: 1h, ask: ["files: f*"], after: [shop] }
+      - { name: uploads, source: "file://${root}/uploads", every: 1h, queries: ["files: f*"], after: [shop] }
 `,
   );
   await createQuickRepository(join(root, "vault"), join(root, "password"));

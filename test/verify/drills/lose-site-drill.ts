@@ -36,7 +36,7 @@ export async function runExampleDrill(
     const text =
       edits === undefined ? readFileSync(`examples/${example}.yaml`, "utf8") : editedExample(example, edits);
     // Relax the RTO objective: this machine may be slow, and speed is measured in bench/.
-    const patient = text.replace(/\b(rto|recoveryTime): \w+/g, "$1: 5m");
+    const patient = text.replace(/\brto: \w+/g, "rto: 5m");
     writeFileSync(plan, level === undefined ? patient : patient.replace(/level: \w+ }/, `level: ${level} }`));
     const commonArguments = ["-f", plan, "--evidence", join(evidence, "drills")];
     const argv = outlastCommand("drill", "run", scenario, ...commonArguments, ...load);

@@ -50,7 +50,7 @@ spec:
   workload: { engine: etcd, replicas: 3 }
   strategy: { kind: distributed, consistency: strong }
   objectives:
-    - { survive: site, recoveryTime: 5s, recoveryPoint: 0s }
+    - { survive: site, rto: 5s, rpo: 0s }
   balancer:
     hostname: ledger.example.test
     policy: latency

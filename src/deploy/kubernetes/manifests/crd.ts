@@ -2,6 +2,7 @@
 // is stale.
 import { engineFacts } from "../../../engines/table.ts";
 import { resourcePlanJsonSchema } from "../../../plan/schema/json-schema.ts";
+import { withOldKeys } from "./old-plan-keys.ts";
 import {
   type JsonSchema,
   type CelRule,
@@ -230,7 +231,7 @@ const COLUMNS: readonly Column[] = [
 
 /** Returns the plan's structural schema. */
 export function planStructuralSchema(): StructuralSchema {
-  const { properties = {}, description } = resourcePlanJsonSchema() as JsonSchema;
+  const { properties = {}, description } = withOldKeys(resourcePlanJsonSchema()) as JsonSchema;
   const { metadata, spec } = properties;
   const name = metadata?.properties?.["name"];
   if (spec === undefined || name === undefined)

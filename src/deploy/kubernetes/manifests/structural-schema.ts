@@ -10,7 +10,6 @@
 //
 //  Any other unsupported keyword throws a RangeError, so that no constraint is silently dropped.
 import { isDeepStrictEqual } from "node:util";
-import { duplicateKeyMessage } from "../../../plan/schema/aliases.ts";
 
 export interface JsonSchema {
   readonly type?: string;
@@ -121,7 +120,7 @@ export function toStructuralSchema(
   };
 }
 
-/** Translates the constraints that src/plan/schema/json-schema.ts writes for a key and its alias. */
+/** Translates the constraints that old-plan-keys.ts writes for a key and its alias. */
 function aliasRule({ not, anyOf }: JsonSchema, path: string): CelRule {
   const [key, alias] = not?.required ?? anyOf?.flatMap(({ required = [] }) => required) ?? [];
   if (key === undefined || alias === undefined)
@@ -132,7 +131,7 @@ function aliasRule({ not, anyOf }: JsonSchema, path: string): CelRule {
         message: `"${key}" is missing`,
         reason: "FieldValueRequired",
       }
-    : { rule: `!(has(self.${key}) && has(self.${alias}))`, message: duplicateKeyMessage(key, alias) };
+    : { rule: `!(has(self.${key}) && has(self.${alias}))`, message: `"${alias}" is the old name of "${key}", and both are set: remove "${alias}"` };
 }
 
 /** Go's regular expressions have no lookahead, so ^(?=A)B becomes both ^(?:A) and ^B. */

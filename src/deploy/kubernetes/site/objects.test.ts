@@ -62,10 +62,7 @@ test("the pod gets the applied plan, without the fields that the cluster added",
   const text = spec.template.metadata.annotations["outlast.dev/plan"] ?? "";
   const read = JSON.parse(text) as { metadata: object; spec: object };
   assert.deepEqual(read.metadata, { name: "ledger-synchronous" });
-  assert.deepEqual(read.spec, {
-    ...(resource["spec"] as object),
-    objectives: [{ survive: "site", recoveryTime: "5s", recoveryPoint: "0s" }],
-  });
+  assert.deepEqual(read.spec, resource["spec"]);
   const turned = {
     ...resource,
     spec: Object.fromEntries(Object.entries(resource["spec"] as object).reverse()),
@@ -151,7 +148,7 @@ test("switching between rto and recoveryTime changes nothing in the cluster", ()
     });
   const standard = spelled({ rto: "5s", rpo: "0s" });
   assert.deepEqual(built(standard), built(spelled({ recoveryTime: "5s", recoveryPoint: "0s" })));
-  assert.match(podPlanText(standard), /"recoveryPoint":"0s","recoveryTime":"5s"/);
+  assert.match(podPlanText(standard), /"rpo":"0s","rto":"5s"/);
 });
 
 test("the key of a DNS provider is mounted from a secret, in the DNS server's container only", () => {

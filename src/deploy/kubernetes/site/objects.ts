@@ -12,7 +12,7 @@ import { canonicalJson } from "../../../core/text/canonical-json.ts";
 import { type ServiceSettings, siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { type Plan, PORTS } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
-import { respellKeys } from "../../../plan/schema/aliases.ts";
+import { migrateOldKeys } from "../../../plan/old-keys.ts";
 import {
   OPERATOR_ANNOTATIONS,
   type KubernetesObject,
@@ -57,13 +57,13 @@ export const appliedPlan = (resource: KubernetesObject): object => ({
   spec: appliedSpec(resource),
 });
 
-/** The plan of a site's pods. Its keys have the spelling that every release reads. */
+/** The plan of a site's pods. It has current keys, so that renaming the resource's old ones needs no restart. */
 export const podPlanDocument = ({
   plan,
   resource,
   site,
 }: Pick<DeployedSite, "plan" | "resource" | "site">): unknown =>
-  withPodPaths(respellKeys(appliedPlan(resource), "alias").value, {
+  withPodPaths(migrateOldKeys(appliedPlan(resource)), {
     hasGeographyClaim: siteKubernetes(plan, site).geographyClaim !== undefined,
   });
 

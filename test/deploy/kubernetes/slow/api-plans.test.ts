@@ -50,7 +50,7 @@ const WRONG: Readonly<Record<string, (spec: Record<string, never>) => void>> = {
   "a duration without a unit": (spec) => Object.assign(spec, { clientRoundTrip: "10" }),
   "a number for a duration": (spec) => Object.assign(spec, { clientRoundTrip: 10 }),
   "a duration of nothing": (spec) =>
-    Object.assign(spec, { objectives: [{ survive: "site", recoveryTime: "0s", recoveryPoint: "0s" }] }),
+    Object.assign(spec, { objectives: [{ survive: "site", rto: "0s", rpo: "0s" }] }),
   "no objective": (spec) => Object.assign(spec, { objectives: [] }),
   "a policy that is no word": (spec) => Object.assign(spec["balancer"] ?? {}, { policy: "nearest" }),
   "a policy that is a number": (spec) => Object.assign(spec["balancer"] ?? {}, { policy: 7 }),

@@ -122,7 +122,7 @@ test("pods record their restore tests and failovers, and Tested is true only whi
       "patch",
       "rplan/shop",
       "--type=merge",
-      `-p=${JSON.stringify({ spec: { backup: { proof: { ask: queries } } } })}`,
+      `-p=${JSON.stringify({ spec: { backup: { restoreTest: { queries } } } })}`,
     );
 
   await expectCondition("Available", /^True .*paris/, ["paris"]);
