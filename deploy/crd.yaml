@@ -582,14 +582,14 @@ spec:
                           - pattern: ^(?:\d)
                       recoveryTime:
                         type: string
-                        description: Alias of `rto`. Set only one of the two.
+                        description: "Deprecated: use `rto`."
                         pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                         allOf:
                           - pattern: ^(?:.*[1-9])
                           - pattern: ^(?:\d)
                       recoveryPoint:
                         type: string
-                        description: Alias of `rpo`. Set only one of the two.
+                        description: "Deprecated: use `rpo`."
                         pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                         allOf:
                           - pattern: ^(?:\d)
@@ -597,12 +597,12 @@ spec:
                       - survive
                     x-kubernetes-validations:
                       - rule: "!(has(self.rto) && has(self.recoveryTime))"
-                        message: '"recoveryTime" is an alias of "rto", and both are set: remove one of them'
+                        message: '"recoveryTime" is the old name of "rto", and both are set: remove "recoveryTime"'
                       - rule: has(self.rto) || has(self.recoveryTime)
                         message: '"rto" is missing'
                         reason: FieldValueRequired
                       - rule: "!(has(self.rpo) && has(self.recoveryPoint))"
-                        message: '"recoveryPoint" is an alias of "rpo", and both are set: remove one of them'
+                        message: '"recoveryPoint" is the old name of "rpo", and both are set: remove "recoveryPoint"'
                       - rule: has(self.rpo) || has(self.recoveryPoint)
                         message: '"rpo" is missing'
                         reason: FieldValueRequired
@@ -1320,13 +1320,13 @@ spec:
                             pattern: ^[^:]+:\s*\S
                         ask:
                           type: array
-                          description: Alias of `queries`. Set only one of the two.
+                          description: "Deprecated: use `queries`."
                           items:
                             type: string
                             pattern: ^[^:]+:\s*\S
                       x-kubernetes-validations:
                         - rule: "!(has(self.queries) && has(self.ask))"
-                          message: '"ask" is an alias of "queries", and both are set: remove one of them'
+                          message: '"ask" is the old name of "queries", and both are set: remove "ask"'
                     verifyData:
                       type: boolean
                       description: "Reads a thirtieth of the repository's data every day, so that corruption is found within 30 days. Default: `true`; `false` for a workload that release 0.1.0 has backed up."
@@ -1387,14 +1387,14 @@ spec:
                               pattern: ^[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$
                           recoveryPoint:
                             type: string
-                            description: Alias of `rpo`. Set only one of the two.
+                            description: "Deprecated: use `rpo`."
                             pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
                             allOf:
                               - pattern: ^(?:.*[1-9])
                               - pattern: ^(?:\s*\d)
                           ask:
                             type: array
-                            description: Alias of `queries`. Set only one of the two.
+                            description: "Deprecated: use `queries`."
                             items:
                               type: string
                               pattern: ^[^:]+:\s*\S
@@ -1403,19 +1403,19 @@ spec:
                           - source
                         x-kubernetes-validations:
                           - rule: "!(has(self.rpo) && has(self.recoveryPoint))"
-                            message: '"recoveryPoint" is an alias of "rpo", and both are set: remove one of them'
+                            message: '"recoveryPoint" is the old name of "rpo", and both are set: remove "recoveryPoint"'
                           - rule: "!(has(self.queries) && has(self.ask))"
-                            message: '"ask" is an alias of "queries", and both are set: remove one of them'
+                            message: '"ask" is the old name of "queries", and both are set: remove "ask"'
                     recoveryPoint:
                       type: string
-                      description: Alias of `rpo`. Set only one of the two.
+                      description: "Deprecated: use `rpo`."
                       pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
                       allOf:
                         - pattern: ^(?:.*[1-9])
                         - pattern: ^(?:\s*\d)
                     proof:
                       type: object
-                      description: Alias of `restoreTest`. Set only one of the two.
+                      description: "Deprecated: use `restoreTest`."
                       properties:
                         every:
                           type: string
@@ -1429,18 +1429,18 @@ spec:
                             pattern: ^[^:]+:\s*\S
                         ask:
                           type: array
-                          description: Alias of `queries`. Set only one of the two.
+                          description: "Deprecated: use `queries`."
                           items:
                             type: string
                             pattern: ^[^:]+:\s*\S
                       x-kubernetes-validations:
                         - rule: "!(has(self.queries) && has(self.ask))"
-                          message: '"ask" is an alias of "queries", and both are set: remove one of them'
+                          message: '"ask" is the old name of "queries", and both are set: remove "ask"'
                   x-kubernetes-validations:
                     - rule: "!(has(self.rpo) && has(self.recoveryPoint))"
-                      message: '"recoveryPoint" is an alias of "rpo", and both are set: remove one of them'
+                      message: '"recoveryPoint" is the old name of "rpo", and both are set: remove "recoveryPoint"'
                     - rule: "!(has(self.restoreTest) && has(self.proof))"
-                      message: '"proof" is an alias of "restoreTest", and both are set: remove one of them'
+                      message: '"proof" is the old name of "restoreTest", and both are set: remove "proof"'
                 proof:
                   type: object
                   description: "Keeps a record of every restore test, drill and failover, which `check` and `status` read. In Kubernetes, it needs `eastWest`, `backup` and S3. Default: no records."

@@ -12,7 +12,8 @@ const isPlan = (value: unknown): boolean => isMap(value) && value["kind"] === KI
 function inList(items: readonly unknown[]): LocatedDocument {
   const indexes = items.flatMap((item, index) => (isPlan(item) ? [index] : []));
   const [only] = indexes;
-  if (only !== undefined && indexes.length === 1) return { at: ["items", only], value: migrateOldKeys(items[only]) };
+  if (only !== undefined && indexes.length === 1)
+    return { at: ["items", only], value: migrateOldKeys(items[only]) };
   const count = indexes.length === 0 ? "no plan" : `${indexes.length} plans`;
   return {
     problem: `the file is a list that contains ${count}: export exactly one with kubectl get ... NAME -o yaml`,

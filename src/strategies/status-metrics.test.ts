@@ -26,10 +26,7 @@ test("every workload metric is reported once", () => {
   const listed = Object.entries(METRICS).flatMap(([name, { exporter }]) =>
     exporter === "workload" ? [name] : [],
   );
-  assert.deepEqual(
-    [...metricNames, "outlast_step_running"].toSorted(),
-    listed.toSorted(),
-  );
+  assert.deepEqual([...metricNames, "outlast_step_running"].toSorted(), listed.toSorted());
 });
 
 test("unknown values are omitted, and unknown states are reported as such", () => {
@@ -41,7 +38,10 @@ test("unknown values are omitted, and unknown states are reported as such", () =
 
 test("quotes in a label's value are escaped", () => {
   const labels = { workflow: 'drill "x"', step: "" };
-  assert.match(formatMetrics([{ name: "outlast_step_running", labels, value: true }]), /workflow="drill \\"x\\""/);
+  assert.match(
+    formatMetrics([{ name: "outlast_step_running", labels, value: true }]),
+    /workflow="drill \\"x\\""/,
+  );
 });
 
 test("with asynchronous replication, the lag bound is the RPO objective", () => {

@@ -84,8 +84,7 @@ function missing(released: string, command: Command): string[] {
 
 async function commandOf(args: readonly string[]): Promise<Command | undefined> {
   let command: Command | undefined = await buildProgram((verb) => verb === args[0]);
-  for (const word of args)
-    command = command?.commands.find((each) => each.name() === word);
+  for (const word of args) command = command?.commands.find((each) => each.name() === word);
   return command;
 }
 
@@ -106,29 +105,27 @@ test("a flag, a value and an argument that are gone are noticed", async () => {
   ]);
 });
 
-  test("every command of the last release takes the arguments, flags and values that it took", async () => {
-    const removed: string[] = [];
-    const pages = globSync("help/*.txt", { cwd: recorded(LAST_RELEASE) }).map((file) => basename(file, ".txt"));
-    assert.ok(pages.length > 30);
-    for (const page of pages) {
-      const released = readFileSync(recorded(LAST_RELEASE, "help", `${page}.txt`), "utf8");
-      if (page === "outlast") {
-        const verbs = section(released, "Commands").map(({ term }) => term.split(" ")[0] ?? "");
-        removed.push(
-          ...verbs.filter((verb) => verb !== "help" && VERBS[verb]?.hidden !== undefined),
-        );
-        continue;
-      }
-      const args = page.split("_");
-      const command = await commandOf(args);
-      removed.push(
-        ...(command === undefined ? ["all of it"] : missing(released, command)).map(
-          (what) => `${args.join(" ")}: ${what}`,
-        ),
-      );
+test("every command of the last release takes the arguments, flags and values that it took", async () => {
+  const removed: string[] = [];
+  const pages = globSync("help/*.txt", { cwd: recorded(LAST_RELEASE) }).map((file) => basename(file, ".txt"));
+  assert.ok(pages.length > 30);
+  for (const page of pages) {
+    const released = readFileSync(recorded(LAST_RELEASE, "help", `${page}.txt`), "utf8");
+    if (page === "outlast") {
+      const verbs = section(released, "Commands").map(({ term }) => term.split(" ")[0] ?? "");
+      removed.push(...verbs.filter((verb) => verb !== "help" && VERBS[verb]?.hidden !== undefined));
+      continue;
     }
-    assert.deepEqual(removed, []);
-  });
+    const args = page.split("_");
+    const command = await commandOf(args);
+    removed.push(
+      ...(command === undefined ? ["all of it"] : missing(released, command)).map(
+        (what) => `${args.join(" ")}: ${what}`,
+      ),
+    );
+  }
+  assert.deepEqual(removed, []);
+});
 
 for (const release of RECORDED_RELEASES) {
   test(`every example plan of ${release} is accepted`, async () => {
@@ -178,23 +175,23 @@ for (const release of RECORDED_RELEASES) {
   });
 }
 
-  const namesIn = (file: string): string[] => {
-    const names = readFileSync(recorded(LAST_RELEASE, file), "utf8").trim().split("\n");
-    assert.ok(names.length > 40);
-    return names;
-  };
+const namesIn = (file: string): string[] => {
+  const names = readFileSync(recorded(LAST_RELEASE, file), "utf8").trim().split("\n");
+  assert.ok(names.length > 40);
+  return names;
+};
 
-  test("every metric of the last release is still defined", () => {
-    assert.deepEqual(
-      namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
-      [],
-    );
-  });
+test("every metric of the last release is still defined", () => {
+  assert.deepEqual(
+    namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
+    [],
+  );
+});
 
-  test("every error code of the last release is in the catalogue", () => {
-    // EPROTO is an errno name that the recording picked up. Outlast never reported it as its own code.
-    assert.deepEqual(
-      namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code) && code !== "EPROTO"),
-      [],
-    );
-  });
+test("every error code of the last release is in the catalogue", () => {
+  // EPROTO is an errno name that the recording picked up. Outlast never reported it as its own code.
+  assert.deepEqual(
+    namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code) && code !== "EPROTO"),
+    [],
+  );
+});

@@ -17,9 +17,6 @@ const parseProfiles = (text: string): ClientProfileName[] =>
   );
 
 export const profilesOption = (defaults: readonly ClientProfileName[]): Option =>
-  new Option(
-    "--profiles <list>",
-    `client profiles, separated by commas: ${LABELS.join(", ")}`,
-  )
+  new Option("--profiles <list>", `client profiles, separated by commas: ${LABELS.join(", ")}`)
     .argParser(parseProfiles)
     .default(defaults, defaults.map(profileLabel).join(","));

@@ -1,10 +1,6 @@
 // Converts a workload's status to metrics.
 import type { MetricSample } from "../../core/api/metrics-text.ts";
-import {
-  CONDITION_TYPES,
-  type WorkloadPhase,
-  type WorkloadStatus,
-} from "./workload-status.ts";
+import { CONDITION_TYPES, type WorkloadPhase, type WorkloadStatus } from "./workload-status.ts";
 
 const PHASES = {
   beginning: true,

@@ -32,12 +32,12 @@ export function annotated(node: SchemaNode, path: string): SchemaNode {
     return [key, { description: value.description ?? descriptionOf(inner), ...annotated(value, inner) }];
   });
   return {
-      ...node,
-      ...(properties === undefined ? {} : { properties: Object.fromEntries(keys) }),
-      ...(items === undefined ? {} : { items: annotated(items, `${path}[]`) }),
-      ...(oneOf === undefined ? {} : { oneOf: oneOf.map((branch) => annotated(branch, path)) }),
-      ...(anyOf === undefined ? {} : { anyOf: anyOf.map((branch) => annotated(branch, path)) }),
-};
+    ...node,
+    ...(properties === undefined ? {} : { properties: Object.fromEntries(keys) }),
+    ...(items === undefined ? {} : { items: annotated(items, `${path}[]`) }),
+    ...(oneOf === undefined ? {} : { oneOf: oneOf.map((branch) => annotated(branch, path)) }),
+    ...(anyOf === undefined ? {} : { anyOf: anyOf.map((branch) => annotated(branch, path)) }),
+  };
 }
 
 function titled(schema: z.ZodType): SchemaNode {

@@ -89,10 +89,7 @@ export function readYaml<S extends z.ZodType>(
   fileName: string,
   what: string,
   schema: S,
-  {
-    find = (raw) => ({ at: [], value: raw }),
-    keepNumberSpelling = false,
-  }: ReadYamlOptions = {},
+  { find = (raw) => ({ at: [], value: raw }), keepNumberSpelling = false }: ReadYamlOptions = {},
 ): YamlReadResult<z.output<S>> {
   const text = normalisedYaml(rawText);
   const lines = new LineCounter();

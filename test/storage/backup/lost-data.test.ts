@@ -25,8 +25,7 @@ async function backedUp(t: TestContext) {
   }
   const backUp = () => outlast(0, "backup", "now", `file://${source}`);
   const status = async (code: number) =>
-    (await outlast(code, "backup", "status", "--rpo", "1h", "--restore-test-every", "never"))
-      .stdout;
+    (await outlast(code, "backup", "status", "--rpo", "1h", "--restore-test-every", "never")).stdout;
   const [id = ""] = (await backUp()).stdout.split(" ");
   const files = (pattern: string) => globSync(join(path, pattern));
   return { id, path, target: join(root, "back"), outlast, backUp, status, files };

@@ -43,7 +43,8 @@ test("nested subvolumes and mounts are refused by name, also when they appear la
 
   writeFileSync(join(shop, "var", "orders"), "1");
   assert.equal((await ship()).code, 0);
-  const open = (at: string) => volume("open", "--in", copies, "--as", join(topMount, "opened"), "--target-time", at);
+  const open = (at: string) =>
+    volume("open", "--in", copies, "--as", join(topMount, "opened"), "--target-time", at);
   assert.equal((await open("2099-02-30 10:00")).code, 2);
   assert.equal((await open("now")).code, 0);
   assert.equal(readFileSync(join(topMount, "opened", "var", "orders"), "utf8"), "1");

@@ -131,7 +131,10 @@ function aliasRule({ not, anyOf }: JsonSchema, path: string): CelRule {
         message: `"${key}" is missing`,
         reason: "FieldValueRequired",
       }
-    : { rule: `!(has(self.${key}) && has(self.${alias}))`, message: `"${alias}" is the old name of "${key}", and both are set: remove "${alias}"` };
+    : {
+        rule: `!(has(self.${key}) && has(self.${alias}))`,
+        message: `"${alias}" is the old name of "${key}", and both are set: remove "${alias}"`,
+      };
 }
 
 /** Go's regular expressions have no lookahead, so ^(?=A)B becomes both ^(?:A) and ^B. */

@@ -95,7 +95,12 @@ async function switchover(archive: RigArchive) {
 test("a restore that ends before a fork descends from the timeline on which it ended", async () => {
   await using archive = await rig.archive();
   const times = await switchover(archive);
-  const { answers, folder: directory } = await restoreFromArchive(archive, NOTES, "--target-time", times.promoted);
+  const { answers, folder: directory } = await restoreFromArchive(
+    archive,
+    NOTES,
+    "--target-time",
+    times.promoted,
+  );
   assert.deepEqual(answers, ["first,old,last"]);
   const history = await readFile(join(directory, "pg_wal", "00000003.history"), "utf8");
   assert.deepEqual(history.match(/^\d+/gm), ["1"]);
@@ -126,11 +131,12 @@ test("the one batch that an earlier release kept of a switchover restores both t
     await expectRefusedRestore(archive, "TARGET_AMBIGUOUS", "--target-time", times.between),
     /--timeline 2/,
   );
-  assert.equal(await restoredNotes(archive, "--target-time", times.between, "--timeline", "2"), "first,old,last");
   assert.equal(
-    (await runOnArchive(archive, "backup", "status", "--rpo", "1h", "-o", "json")).stdout.includes(
-      newest.at,
-    ),
+    await restoredNotes(archive, "--target-time", times.between, "--timeline", "2"),
+    "first,old,last",
+  );
+  assert.equal(
+    (await runOnArchive(archive, "backup", "status", "--rpo", "1h", "-o", "json")).stdout.includes(newest.at),
     true,
   );
 });

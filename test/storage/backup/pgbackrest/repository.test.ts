@@ -39,7 +39,15 @@ async function restore(name: string, ...target: string[]): Promise<string | unde
 async function scheduledTest(query: string): Promise<string> {
   const done = new AbortController();
   let log = "";
-  const args = ["backup", "run", ...STANZA, "--restore-test-every", "1h", "--work-dir", join(rig.root, "tests")];
+  const args = [
+    "backup",
+    "run",
+    ...STANZA,
+    "--restore-test-every",
+    "1h",
+    "--work-dir",
+    join(rig.root, "tests"),
+  ];
   await runCommand(outlastCommand(...args, "--query", ROWS, "--query", query), {
     env: rig.env,
     signal: AbortSignal.any([signal, done.signal]),
@@ -120,8 +128,7 @@ test("status compares the last archived commit with the RPO objective", async ()
 
 test("a scheduled restore test counts only if its validation queries pass", async () => {
   const status = async () =>
-    (await rig.outlast(["backup", "status", ...STANZA, "--rpo", "1h", "--restore-test-every", "1h"]))
-      .code;
+    (await rig.outlast(["backup", "status", ...STANZA, "--rpo", "1h", "--restore-test-every", "1h"])).code;
   assert.match(
     await scheduledTest("postgres: select count(*) from orders where id = 6"),
     /BACKUP_NOT_PROVEN/,
