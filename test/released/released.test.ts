@@ -12,6 +12,7 @@ import { VERBS } from "../../src/cli/verbs.ts";
 import { ERROR_CATALOGUE } from "../../src/core/errors/catalogue.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { outlastCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
+import { REMOVED_METRICS } from "./compare.ts";
 import { LAST_RELEASE, recorded, RECORDED_RELEASES } from "./earlier-release.ts";
 
 interface Entry {
@@ -183,7 +184,7 @@ const namesIn = (file: string): string[] => {
 
 test("every metric of the last release is still defined", () => {
   assert.deepEqual(
-    namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
+    namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name) && !REMOVED_METRICS.test(name)),
     [],
   );
 });
