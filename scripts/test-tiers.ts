@@ -135,7 +135,6 @@ const SIDE_BY_SIDE = [
     "plan/",
     "cli/check",
     "cli/command-line",
-    "cli/aliases",
     "cli/completion",
     "cli/explain",
     "cli/help",
