@@ -113,7 +113,8 @@ test("every command of the last release takes the arguments, flags and values th
   for (const page of pages) {
     const released = readFileSync(recorded(LAST_RELEASE, "help", `${page}.txt`), "utf8");
     if (page === "outlast") {
-      const verbs = section(released, "Commands").map(({ term }) => term.split(" ")[0] ?? "");
+      const verbs = [...released.matchAll(/^ {2}([a-z][a-z-]*) /gm)].map(([, verb = ""]) => verb);
+      assert.ok(verbs.length > 30);
       removed.push(...verbs.filter((verb) => verb !== "help" && VERBS[verb]?.hidden !== undefined));
       continue;
     }
