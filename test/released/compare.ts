@@ -85,7 +85,9 @@ export const REMOVED_METRICS = /\boutlast_(site_problem|last_proof)\b/;
 
 export function metricDifferences(released: string, current: string): string[] {
   const now = new Set(seriesOf(current));
-  return seriesOf(released).flatMap((series) => (now.has(series) || REMOVED_METRICS.test(series) ? [] : [`${series} is missing`]));
+  return seriesOf(released).flatMap((series) =>
+    now.has(series) || REMOVED_METRICS.test(series) ? [] : [`${series} is missing`],
+  );
 }
 
 function differencesOf(released: Observation, current: Observation | undefined): string[] {

@@ -14,8 +14,8 @@ export const THIRD_RELEASE = "fd6f9ec4";
 /** Version 0.1.0: the only release whose programs run beside the current ones, or are compared with them. */
 export const LAST_RELEASE = "14cf1dd3";
 /** The versions whose stored data is recorded in this directory, and must still open. */
-export const RECORDED_RELEASES = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE] as const;
-type RecordedRelease = (typeof RECORDED_RELEASES)[number] | typeof LAST_RELEASE;
+export const RECORDED_RELEASES = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, LAST_RELEASE] as const;
+type RecordedRelease = (typeof RECORDED_RELEASES)[number];
 /** npm fetches a hundred packages. */
 const SETUP_MAX_MS = 590_000;
 
