@@ -1,11 +1,12 @@
-// Runs a command in a container through the API server, which streams the output over a WebSocket (RFC 6455) with the
-// subprotocol v4.channel.k8s.io. The first byte of each message names its stream. The client never sends a frame.
-import { randomBytes } from "node:crypto";
-import type { IncomingMessage } from "node:http";
-import { addAbortSignal, type Duplex } from "node:stream";
+// Runs a command in a container through the API server, which streams the output over a WebSocket with the subprotocol
+// v4.channel.k8s.io. The first byte of each message names its stream.
 import * as z from "zod";
-import { type HttpRequestOptions, https } from "../../platform/protocols/http/request.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
+import {
+  type HttpRequestOptions,
+  type HttpResponse,
+  readResponse,
+} from "../../platform/protocols/http/request.ts";
 
 export interface ExecOutput {
   readonly stdout: string;
@@ -15,38 +16,12 @@ export interface ExecOutput {
 }
 
 const CHANNELS = { stdout: 1, stderr: 2, status: 3 } as const;
-const FIRST_CONTROL_OPCODE = 8;
 const STREAM_MAX_BYTES = 1024 * 1024;
 
 const status = z.object({ status: z.string(), message: z.string().default("the command failed") });
 
-/** Yields the complete messages in `bytes`. A server's frames are not masked. */
-function* messagesOf(bytes: Buffer): Generator<Buffer> {
-  let fragments: Buffer[] = [];
-  for (let offset = 0; offset + 2 <= bytes.length; ) {
-    const firstByte = bytes.readUInt8(offset);
-    const lengthCode = bytes.readUInt8(offset + 1) & 0x7f;
-    const start = offset + (lengthCode === 127 ? 10 : lengthCode === 126 ? 4 : 2);
-    if (start > bytes.length) return;
-    const length =
-      lengthCode === 127
-        ? Number(bytes.readBigUInt64BE(offset + 2))
-        : lengthCode === 126
-          ? bytes.readUInt16BE(offset + 2)
-          : lengthCode;
-    offset = start + length;
-    if (offset > bytes.length) return;
-    if ((firstByte & 0x0f) >= FIRST_CONTROL_OPCODE) continue; // A control frame, which may come between fragments.
-    fragments.push(bytes.subarray(start, offset));
-    if ((firstByte & 0x80) === 0) continue;
-    yield Buffer.concat(fragments);
-    fragments = [];
-  }
-}
-
-/** Pure. Returns null until `bytes` includes the command's status, which is sent after all of its output. */
-export function parseExecStream(bytes: Buffer): ExecOutput | null {
-  const messages = [...messagesOf(bytes)];
+/** Returns null until `messages` includes the command's status, which is sent after all of its output. */
+function parseExecMessages(messages: readonly Buffer[]): ExecOutput | null {
   const textOf = (channel: number): string =>
     Buffer.concat(messages.filter(([first]) => first === channel).map((each) => each.subarray(1))).toString();
   const result = status.safeParse(parseJsonOrNull(textOf(CHANNELS.status))).data;
@@ -55,54 +30,41 @@ export function parseExecStream(bytes: Buffer): ExecOutput | null {
   return { stdout: textOf(CHANNELS.stdout), stderr: textOf(CHANNELS.stderr), failure };
 }
 
-async function readBounded<T>(
-  stream: AsyncIterable<Buffer>,
-  parse: (bytes: Buffer) => T | null,
-  head: Buffer,
-) {
-  let bytes = head;
-  let parsed = parse(bytes);
-  if (parsed === null)
-    for await (const chunk of stream) {
-      bytes = Buffer.concat([bytes, chunk]);
-      if (bytes.length > STREAM_MAX_BYTES)
-        throw new RangeError(`the output is larger than ${STREAM_MAX_BYTES} bytes`);
-      parsed = parse(bytes);
-      if (parsed !== null) break;
-    }
-  return { bytes, parsed };
-}
-
 /** Returns the HTTP response if the server refuses. Rejects if the stream ends without the command's status. */
 export async function execOverWebSocket(
   url: string,
   { headers, ca, signal }: Pick<HttpRequestOptions, "headers" | "ca"> & { readonly signal: AbortSignal },
-): Promise<ExecOutput | { readonly status: number; readonly text: string }> {
-  const upgrade = {
-    accept: "*/*", // The kubelet answers 406 to a request for JSON.
-    connection: "Upgrade",
-    upgrade: "websocket",
-    "sec-websocket-version": "13",
-    "sec-websocket-key": randomBytes(16).toString("base64"),
-    "sec-websocket-protocol": "v4.channel.k8s.io",
-  };
-  const opened = await new Promise<IncomingMessage | { socket: Duplex; head: Buffer }>((resolve, reject) => {
-    https
-      .request(url, { headers: { ...headers, ...upgrade }, ca, signal, agent: false }, resolve)
-      .on("upgrade", (_response, socket, head) => resolve({ socket, head }))
-      .on("error", reject)
-      .end();
+): Promise<ExecOutput | HttpResponse> {
+  const { WebSocket } = await import("ws");
+  signal.throwIfAborted();
+  const socket = new WebSocket(url, "v4.channel.k8s.io", {
+    headers: { ...headers, accept: "*/*" }, // The kubelet answers 406 to a request for JSON.
+    ca,
+    maxPayload: STREAM_MAX_BYTES,
+    perMessageDeflate: false,
   });
-  if (!("head" in opened)) {
-    const { bytes } = await readBounded(opened, () => null, Buffer.alloc(0));
-    return { status: opened.statusCode ?? 0, text: bytes.toString() };
-  }
-  const { socket, head } = opened;
+  const { promise, resolve, reject } = Promise.withResolvers<ExecOutput | HttpResponse>();
+  const messages: Buffer[] = [];
+  let bytes = 0;
+  socket.on("message", (message: Buffer) => {
+    bytes += message.length;
+    if (bytes > STREAM_MAX_BYTES)
+      return reject(new RangeError(`the output is larger than ${STREAM_MAX_BYTES} bytes`));
+    if (message.length > 1) messages.push(message);
+    const output = message[0] === CHANNELS.status ? parseExecMessages(messages) : null;
+    if (output !== null) resolve(output);
+  });
+  socket.on("unexpected-response", (_request, response) => {
+    readResponse(response, STREAM_MAX_BYTES).then(resolve, reject);
+  });
+  socket.on("error", reject);
+  socket.on("close", () => reject(new Error("the connection closed before the command had ended")));
+  const abort = (): void => reject(signal.reason);
+  signal.addEventListener("abort", abort);
   try {
-    const { parsed } = await readBounded(addAbortSignal(signal, socket), parseExecStream, head);
-    if (parsed === null) throw new Error("the connection closed before the command had ended");
-    return parsed;
+    return await promise;
   } finally {
-    socket.destroy();
+    signal.removeEventListener("abort", abort);
+    socket.terminate();
   }
 }

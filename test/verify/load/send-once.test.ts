@@ -97,6 +97,17 @@ test("a truncated response: unknown, and sent once", () =>
     },
   ));
 
+test("a reset, an orderly close and an invalid response are recorded with different errors", async () => {
+  for (const [react, error] of [
+    [(socket: Socket) => socket.resetAndDestroy(), "ECONNRESET"],
+    [(socket: Socket) => socket.end(), "CONNECTION_CLOSED"],
+    [(socket: Socket) => socket.write("SSH-2.0\r\n\r\n"), "BAD_ANSWER"],
+  ] as const)
+    await withServer(react, async (port) =>
+      assert.deepEqual(await send(port, 1, 2_000), [{ outcome: "unknown", error }]),
+    );
+});
+
 test("no response: unknown at the deadline, sent once, and the connection is closed later", () => {
   const closed: Promise<unknown>[] = [];
   return withServer(

@@ -71,28 +71,31 @@ export async function requestStatus(url: string | URL, options: HttpRequestOptio
   return response.statusCode ?? 0;
 }
 
-/** Reads the whole response. Rejects with the socket's error, on abort, or with RangeError if it exceeds `maxBytes`. */
+/** Rejects with the socket's error, or with RangeError if the body exceeds `maxBytes`. */
+export const readResponse = (response: IncomingMessage, maxBytes: number): Promise<HttpResponse> =>
+  new Promise((resolve, reject) => {
+    const { statusCode: status = 0, headers } = response;
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    response.on("error", reject);
+    response.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= maxBytes) return void chunks.push(chunk);
+      reject(new RangeError(`the response is larger than ${maxBytes} bytes`));
+      response.destroy();
+    });
+    response.on("end", () => resolve({ status, headers, text: Buffer.concat(chunks).toString() }));
+  });
+
+/** Reads the whole response. Rejects like `readResponse`, and on abort. */
 export const requestText = (
   url: string | URL,
   options: HttpRequestOptions,
   maxBytes: number,
 ): Promise<HttpResponse> =>
-  new Promise((resolve, reject) => {
-    function read(response: IncomingMessage): void {
-      const { statusCode: status = 0, headers } = response;
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      response.on("error", reject);
-      response.on("data", (chunk: Buffer) => {
-        bytes += chunk.length;
-        if (bytes <= maxBytes) return void chunks.push(chunk);
-        reject(new RangeError(`the response is larger than ${maxBytes} bytes`));
-        response.destroy();
-      });
-      response.on("end", () => resolve({ status, headers, text: Buffer.concat(chunks).toString() }));
-    }
-    send(url, options, read, reject);
-  });
+  new Promise((resolve, reject) =>
+    send(url, options, (response) => void readResponse(response, maxBytes).then(resolve, reject), reject),
+  );
 
 /**
  * An agent that has this socket and can never open another, so that a measurement client knows which connection

@@ -11,11 +11,11 @@ import { persistentConnection } from "./socket-requests.ts";
 const GET = { method: "GET", path: "/", body: null } as const;
 
 function read(bytes: Buffer, pieceBytes: number, maxBytes = Infinity) {
-  const reader = responseReader(Buffer.alloc(0), maxBytes);
-  let step = reader.next();
-  for (let at = 0; step.done !== true; at += pieceBytes)
-    step = reader.next(at < bytes.length ? bytes.subarray(at, at + pieceBytes) : null);
-  return step.value;
+  const reader = responseReader(maxBytes);
+  for (let at = 0; ; at += pieceBytes) {
+    const result = reader(at < bytes.length ? bytes.subarray(at, at + pieceBytes) : null);
+    if (result !== null) return result;
+  }
 }
 
 function readWithNode(bytes: Buffer) {
@@ -75,8 +75,10 @@ test("malformed and oversized responses are refused", () => {
     "Content-Length: -1\r\n\r\n",
     `${chunked}Content-Length: 5\r\n\r\n0\r\n\r\n`,
     `${chunked}\r\n1\r\nab\r\n0\r\n\r\n`,
-    `${chunked}\r\n1x\r\na\r\n0\r\n\r\n`,
+    `${chunked}\r\nx\r\na\r\n0\r\n\r\n`,
     "a: b\r\n".repeat(5_000),
+    `${chunked}\r\n${"0".repeat(20_000)}`,
+    `${chunked}\r\n0\r\n${"a: b\r\n".repeat(5_000)}`,
   ])
     assert.throws(() => read(Buffer.from(`HTTP/1.1 200 OK\r\n${rest}`), 512), { code: "BAD_ANSWER" });
   assert.throws(() => read(Buffer.from("HTTP/1.1 200 OK\r\n\r\nabcd"), 1, 3), RangeError);

@@ -48,14 +48,14 @@ export function socketRequests(socket: Socket, host: string, maxBytes: number): 
   }
 
   function receive(bytes: Buffer | null): void {
-    if (bytes !== null) reader ??= responseReader(bytes, maxBytes);
-    if (pending === null || reader === null) return close(connectionClosedError());
+    if (pending === null) return close(connectionClosedError());
     try {
-      const step = reader.next(bytes); // A generator ignores the argument of its first call.
-      if (step.done !== true) return;
-      if (!step.value.isReusable) socket.destroy();
-      else if (socket.timeout === undefined) followKeepAlive(step.value.response);
-      pending.resolve(step.value.response);
+      reader ??= responseReader(maxBytes);
+      const read = reader(bytes);
+      if (read === null) return;
+      if (!read.isReusable) socket.destroy();
+      else if (socket.timeout === undefined) followKeepAlive(read.response);
+      pending.resolve(read.response);
       pending = null;
       reader = null;
     } catch (cause) {
