@@ -69,6 +69,7 @@ async function drive({
     log: { emit: () => undefined, info: () => undefined },
     decisions: {
       state: () => ({
+        distrustReason: null,
         settings: {
           acknowledgements: 1,
           candidateSites: more.candidateSites ?? SITES,

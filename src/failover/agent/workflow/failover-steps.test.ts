@@ -77,7 +77,7 @@ function rig(
     log: LOG as unknown as Log,
     signal: new AbortController().signal,
   });
-  return { steps, swaps };
+  return { steps, swaps, decisions };
 }
 const REQUEST = { kind: "failover", from: "paris", to: null, coordinator: "london" } as const;
 /** If a reason is given, the requester accepts any data loss. */
@@ -97,6 +97,16 @@ test("a failover within the loss budget proceeds, and records the estimate", asy
   assert.ok(typeof proof === "object" && "what" in proof);
   assert.match(proof.what, /up to 1400 ms .* ahead by at least 10 .* the RPO objective is 5000 ms/);
   assert.deepEqual(proof.loss, judgedAt(7));
+});
+
+test("a fenced site refuses to coordinate a failover, so that the primary does not wait for its swap", async () => {
+  const { steps, decisions } = rig([judgedAt(7)]);
+  decisions.distrust("it is fenced");
+  for (const outcome of [
+    await steps.assess(flow("ada", null)),
+    await steps.swap(flow("ada", null, judgedAt(7))),
+  ])
+    assert.match(JSON.stringify(outcome), /"refused":"london cannot start a failover: it is fenced/);
 });
 
 test("an excessive or unknown loss is refused until an operator accepts it with a reason", async () => {

@@ -123,6 +123,13 @@ export function failoverStepPerformers({
     return !complete && epochRecord?.phase === "sealing" && epochRecord.acceptedLoss === null;
   }
 
+  /** Such a site sends no swap, while the primary would stop renewing its lease for one. */
+  function distrustRefusal({ id }: WorkflowRecord): StepOutcome | null {
+    const { distrustReason, view } = decisions.state();
+    if (distrustReason === null || view?.epoch?.value.epoch !== epochOfWorkflowId(id)) return null;
+    return { refused: `${site} cannot start a failover: ${distrustReason}; choose another site with --to` };
+  }
+
   return {
     /** Whether an epoch that has begun since the request still needs its swap. */
     needsOwnSwap(workflow: WorkflowRecord): boolean {
@@ -131,6 +138,8 @@ export function failoverStepPerformers({
     },
 
     async assess(workflow: WorkflowRecord): Promise<StepOutcome> {
+      const refusal = distrustRefusal(workflow);
+      if (refusal !== null) return refusal;
       const assessment = await assessWithLateSites(workflow);
       return assessment === null ? "unknown" : accept(assessment, workflow);
     },
@@ -142,8 +151,8 @@ export function failoverStepPerformers({
       const proofOf = (latest: LossAssessment) =>
         lacksAcceptedLoss(latest) ? null : epochBegunProof(workflow, latest, latest !== recordedAssessment);
       while (!signal.aborted && clock.nowMs() < deadlineMs) {
-        const superseded = supersededRefusal(workflow, decisions.state());
-        if (superseded !== null) return superseded;
+        const refusal = supersededRefusal(workflow, decisions.state()) ?? distrustRefusal(workflow);
+        if (refusal !== null) return refusal;
         const revision = decisions.state().view?.lease?.revision ?? 0;
         const isRenewed =
           assessment !== null && assessment.leaseRevision !== null && assessment.leaseRevision !== revision;

@@ -58,7 +58,7 @@ export function lostSitesCheck(
         standbys.filter((name) => !broken.includes(name)).length < acknowledgements
       )
         return {
-          reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it. Repair one as 'outlast status' describes, for example with 'outlast reinitialise', and ${primary} starts serving by itself`,
+          reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it. 'outlast status' shows whether one is still recovering or needs repair, such as 'outlast reinitialise', and ${primary} then starts serving by itself`,
           waitMs: CONFIRM_MS,
         };
       return {

@@ -83,6 +83,8 @@ const urgencyOf = ({ reason }: WorkflowRecord) => (reason === AGENT_STOPPING ? "
 const STEP_MAX_MS = 15_000;
 const CHECKPOINT_MAX_MS = 3_600_000;
 const POLL_MS = 20;
+/** A healthy checkpoint can delay commits for seconds. */
+const CHECKPOINT_STALL_MS = 30_000;
 const HANDOVER_POLL_MS = 500;
 
 export function stepPerformers(context: StepContext): { readonly [K in WorkflowStepKind]: StepPerformer<K> } {
@@ -117,7 +119,8 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     if (holder.kind !== "holding") return true;
     const { proofOfLifeMs, silenceMs } = settings.timings;
     return (
-      holder.lastCommitAtMs !== null && clock.nowMs() - holder.lastCommitAtMs > proofOfLifeMs + silenceMs
+      holder.lastCommitAtMs !== null &&
+      clock.nowMs() - holder.lastCommitAtMs > Math.max(CHECKPOINT_STALL_MS, proofOfLifeMs + silenceMs)
     );
   }
 
