@@ -49,7 +49,7 @@ const CODES_WITH_SAFE_CAUSE: readonly string[] = [
 ];
 
 const reasonOf = ({ code, cause }: RehearsalResult["status"]["problems"][number]) =>
-  CODES_WITH_SAFE_CAUSE.includes(code) || (code === "DUMP_UNREADABLE" && /^[^:\n]+ is empty$/.test(cause))
+  CODES_WITH_SAFE_CAUSE.includes(code) || (code === "DUMP_UNREADABLE" && /^(?!.*: ).+ is empty$/.test(cause))
     ? { code, message: cause.slice(0, CAUSE_MAX) }
     : reasonOfCode(code);
 

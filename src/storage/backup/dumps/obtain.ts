@@ -1,7 +1,7 @@
 // Turns a place in which backups land into the dumps of the newest one.
 //
 //   list ─► choose ─► fetch ─► checksum ─► list again ─► decrypt and unpack ─► recognise
-import { utimes } from "node:fs/promises";
+import { lutimes } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupIdentity } from "../../../core/api/proof-record.ts";
 import { formatRepositoryLocation } from "../../../core/backup.ts";
@@ -103,7 +103,7 @@ export async function obtainNewestBackup(
   // Only the files' times show that the end marker of a mongodump directory is that of an earlier run.
   if (root === copies)
     for (const file of files)
-      await utimes(join(root, file.name), file.modifiedMs / 1_000, file.modifiedMs / 1_000);
+      await lutimes(join(root, file.name), file.modifiedMs / 1_000, file.modifiedMs / 1_000);
   const checksum = await backupChecksum(
     root,
     files.map((file) => file.name),

@@ -11,7 +11,7 @@ import { listResticSnapshots } from "../repository/restic-listing.ts";
 import { tokenPassword } from "../repository/token-password.ts";
 import type { DumpContext, DumpPlace, DumpSource } from "./contract.ts";
 import type { StoredEntry } from "./items.ts";
-import { seriesOf } from "./names.ts";
+import { isNamedAsDump, seriesOf } from "./names.ts";
 import { namePattern } from "./pattern.ts";
 import { type NewestRun, newestRun, SAME_NIGHT_MS, type SeriesMember } from "./run.ts";
 import { ambiguousBackupError, TRANSFER_WITHIN_MS } from "./tools.ts";
@@ -109,8 +109,13 @@ export async function openSnapshotPlace(
       "select the snapshots by tag, host or file name, with --workload or workload",
     );
   const snapshotOf = new Map<string, string>();
+  // A repository also has snapshots of other things, on schedules of their own.
+  const omitted = run.omitted.map((each) => ({
+    ...each,
+    wasRegular: each.wasRegular && isNamedAsDump(each.name),
+  }));
   return {
-    run,
+    run: { ...run, omitted },
     pattern: namePattern(snapshotPath.replaceAll(/^\/+|\/+$/g, "")),
     store: {
       showsUnfinishedFiles: false,

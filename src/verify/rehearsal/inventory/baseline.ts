@@ -124,11 +124,13 @@ export async function compareWithBaseline(
   const report = (problem: Problem) => journal.addProblems([problem], name);
   const state = (title: string, text: string) => journal.limitations.push(`${title} (${name}): ${text}.`);
 
+  let isUnreadable = false;
   const before =
     file === null
       ? null
       : await readBaseline(file, options, signal).catch((cause: unknown) => {
           signal.throwIfAborted();
+          isUnreadable = true;
           const what = `the last passing inventory cannot be read from ${path}: ${errorMessage(cause)}`;
           const remedy = `${readRemedy(locationOf(options))}; --accept-inventory replaces a damaged file`;
           report((options.acceptsLosses ? warning : unverified)("INVENTORY_NOT_COMPARED", what, remedy));
@@ -139,7 +141,7 @@ export async function compareWithBaseline(
     ...new Set([...(before?.exemptTables ?? []), ...options.exemptTables.filter((each) => known.has(each))]),
   ];
   // Without a baseline, only the names of the earlier dumps can show that a database is missing.
-  const discontinued = source.backup.kind === "dump" ? source.backup.discontinuedDumps : [];
+  const discontinued = source.backup.kind === "dump" && !isUnreadable ? source.backup.discontinuedDumps : [];
   const losses =
     before === null
       ? discontinued.map((dump) => `the database of ${dump} has vanished`)

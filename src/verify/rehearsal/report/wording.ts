@@ -63,11 +63,15 @@ export function headline({ status }: RehearsalResult): string {
   if (outcome === "untested") return "This host cannot test the backup, which may be sound.";
   if (problems.some(({ code }) => code === "INVENTORY_SHRANK"))
     return "The backup lacks data that an earlier one had.";
-  if (problems.some(({ code, severity }) => code === "REHEARSAL_BACKUP_STALE" && severity === "failing"))
+  const isRestored = sources.every((source) => source.isRestored);
+  if (
+    isRestored &&
+    problems.some(({ code, severity }) => code === "REHEARSAL_BACKUP_STALE" && severity === "failing")
+  )
     return "The newest backup is too old.";
   if (
     outcome === "failed" &&
-    sources.every(({ isRestored }) => isRestored) &&
+    isRestored &&
     checks.every(({ kind, passed }) => kind !== "tables" || passed !== false) &&
     problems.every(({ code, severity }) => code === "REHEARSAL_CHECK_FAILED" || severity !== "failing")
   )
