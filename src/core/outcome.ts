@@ -1,16 +1,12 @@
 // Defines the results of observations and actions. Unknown is a distinct result and never counts as success
 // (docs/contributing/failover-protocol.md#invariants, 6).
 import type { ErrorCode } from "./errors/catalogue.ts";
+import type { Problem } from "./problem.ts";
 
-/** A failure, with a message for users and a code for programs. If `definite`, the action certainly had no effect. */
-export interface Failure {
-  /** Stable, UPPER_SNAKE_CASE. */
-  readonly code: ErrorCode;
-  readonly definite: boolean;
-  readonly what: string;
+/** The problem that has ended an action. If `definite`, the action certainly had no effect. */
+export interface Failure extends Problem {
   readonly where: string;
-  /** The suggested remedy. */
-  readonly next: string;
+  readonly definite: boolean;
   readonly cause?: unknown;
 }
 
@@ -62,3 +58,7 @@ export const definiteError = (
 /** For an invalid command line. The exit code is 2. */
 export const usageError = (what: string, where: string, remedy: string): OutlastError =>
   definiteError("USAGE", 2, what, where, remedy);
+
+/** For an action that is refused because it would be unsafe. Nothing has changed, and the exit code is 4. */
+export const refusalError = (code: ErrorCode, what: string, where: string, remedy: string): OutlastError =>
+  definiteError(code, 4, what, where, remedy);

@@ -67,7 +67,7 @@ async function withAddresses<P extends RoutingPlan>(
 ): Promise<P> {
   const hosts = await resolveWithCache(plan, printWarning);
   if (needsEveryAddress) assertHostsResolved(hosts, path);
-  for (const { problem } of hosts) if (problem !== null) printWarning(`${problem.cause} (${problem.code})`);
+  for (const { problem } of hosts) if (problem !== null) printWarning(`${problem.what} (${problem.code})`);
   return withResolvedAddresses(plan, hosts);
 }
 

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { siteProblemJson } from "../core/api/site-problem.ts";
 import {
   EXAMPLE_SITES,
   examplePostgresPlan,
   siteResponse,
 } from "../../test/failover/status/example-responses.ts";
 import type { ServedPort } from "../core/api/client-path.ts";
-import { blockingProblem, type SiteProblem } from "../core/failover/site-problem.ts";
+import { failing, type Problem } from "../core/problem.ts";
 import { statusLines } from "../failover/status/status-lines.ts";
 import { problemSamples } from "../core/problem.ts";
 import { workloadProblems } from "../failover/status/problems.ts";
@@ -21,14 +22,17 @@ const PORT: ServedPort = {
   blockedFrom: [],
   notAdmitted: [],
 };
-const BLOCKED = blockingProblem("CLIENT_PORT_BLOCKED", "cannot be reached", "open it");
+const BLOCKED = failing("CLIENT_PORT_BLOCKED", "cannot be reached", "open it");
 
 /** With null, the primary's agent reports no probes. */
-function statusWith(port: Partial<ServedPort> | null, problems: readonly SiteProblem[] = []) {
+function statusWith(port: Partial<ServedPort> | null, problems: readonly Problem[] = []) {
   const responses = EXAMPLE_SITES.map((site) => {
     const answer = siteResponse(site);
     if (site !== "paris" || port === null || answer.status.kind !== "known") return answer;
-    const value = { ...answer.status.value, clientPath: { ports: [{ ...PORT, ...port }], problems } };
+    const value = {
+      ...answer.status.value,
+      clientPath: { ports: [{ ...PORT, ...port }], problems: problems.map(siteProblemJson) },
+    };
     return { ...answer, status: { ...answer.status, value } };
   });
   const status = aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-11-22T10:00:00.000Z" });

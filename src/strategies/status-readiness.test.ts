@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { blockingProblem, type SiteProblem, warningProblem } from "../core/failover/site-problem.ts";
+import { siteProblemJson } from "../core/api/site-problem.ts";
+import { failing, type Problem, warning } from "../core/problem.ts";
 import {
   EXAMPLE_SITES,
   examplePostgresPlan,
@@ -14,16 +15,16 @@ import { aggregateStatus } from "./status.ts";
 
 const checked = (
   name: Parameters<typeof siteResponse>[0],
-  problems: SiteProblem[] = [],
+  problems: Problem[] = [],
   ageMs: number | null = 900,
-) => siteResponse(name, { readiness: { ageMs, problems } });
+) => siteResponse(name, { readiness: { ageMs, problems: problems.map(siteProblemJson) } });
 const joined = (...responses: SiteResponse[]) =>
   aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-11-22T10:00:00.000Z" });
 const summary = (...responses: SiteResponse[]) => {
   const { asPromised, conditions, sites } = joined(...responses);
   return [asPromised, conditions[2]?.reason, sites.map(({ canTakeOver }) => canTakeOver).join(" ")];
 };
-const missing = blockingProblem("PROGRAM_UNUSABLE", "pg_rewind is missing", "install it");
+const missing = failing("PROGRAM_UNUSABLE", "pg_rewind is missing", "install it");
 
 test("only a standby that has recently passed its checks can take over", () => {
   const others = [checked("paris"), checked("frankfurt")];
@@ -36,7 +37,7 @@ test("only a standby that has recently passed its checks can take over", () => {
 });
 
 test("a blocking problem on any site fails the status, and a warning does not", () => {
-  const low = warningProblem("DISK_LOW", "little space", "add some");
+  const low = warning("DISK_LOW", "little space", "add some");
   assert.deepEqual(summary(checked("paris"), checked("frankfurt", [low]), checked("london")), [
     true,
     "StandbyReady",
@@ -66,9 +67,7 @@ test("blocking problems lead the output, once for all sites that have them", () 
 
 test("an unreachable peer counts against a site only while that peer is running", () => {
   const peer = { site: "london", part: "store" } as const;
-  const frankfurt = checked("frankfurt", [
-    { ...warningProblem("PEER_UNREACHABLE", "no route", "open it"), peer },
-  ]);
+  const frankfurt = checked("frankfurt", [{ ...warning("PEER_UNREACHABLE", "no route", "open it"), peer }]);
   assert.deepEqual(summary(checked("paris"), frankfurt, checked("london")), [
     false,
     "ReadinessCheckFails",

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { siteProblemJson } from "../core/api/site-problem.ts";
 import type { Plan } from "../core/plan/plan.ts";
 import {
   exampleEtcdPlan,
@@ -110,7 +111,10 @@ test("the RPO of a consensus cluster is unknown if no agent answers", () => {
 
 test("unprotected writes make the RPO and the health unknown, and the remedy has the plan's line", () => {
   const unprotected = ["role app", "table shop.public.carts"];
-  const readiness = { ageMs: 0, problems: unprotectedProblems(unprotected, ["role reports"]) };
+  const readiness = {
+    ageMs: 0,
+    problems: unprotectedProblems(unprotected, ["role reports"]).map(siteProblemJson),
+  };
   const responses = EXAMPLE_SITES.map((name) =>
     siteResponse(name, { ...withEpochRecord({ unprotected }), ...(name === "paris" ? { readiness } : {}) }),
   );
@@ -122,7 +126,7 @@ test("unprotected writes make the RPO and the health unknown, and the remedy has
     ["RPO_UNKNOWN"],
   );
   assert.ok(
-    problems[0]?.remedy.endsWith('expendable: ["role reports", "role app", "table shop.public.carts"]'),
+    problems[0]?.next.endsWith('expendable: ["role reports", "role app", "table shop.public.carts"]'),
   );
 });
 
@@ -133,7 +137,7 @@ test("commits that may be on no standby make the RPO and the health unknown", ()
     standbys: [],
     acknowledgements: 1,
     bypassed: true,
-  });
+  }).map(siteProblemJson);
   const responses = EXAMPLE_SITES.map((name) =>
     siteResponse(name, name === "paris" ? { readiness: { ageMs: 0, problems } } : {}),
   );

@@ -459,7 +459,7 @@ test("corrupt pages are reported with a remedy, which for a primary begins with 
     damaged("london"),
   );
   const [paris, , london] = sites.map(({ problems }) =>
-    problems.map(({ cause, remedy }) => `${cause}: ${remedy}`).join(),
+    problems.map(({ what, next }) => `${what}: ${next}`).join(),
   );
   assert.match(
     paris ?? "",

@@ -44,6 +44,12 @@ test("a code that a database returned is explained by its family", async () => {
   assert.match(stdout, /PostgreSQL Error Codes/);
 });
 
+test("a merged code, which stored histories still have, is explained as the code that replaced it", async () => {
+  const { code, stdout } = await runCommand(outlastCommand("explain", "NO_ANSWER_IN_TIME"));
+  assert.equal(code, 0);
+  assert.ok(stdout.includes(`What to do: ${ERROR_CATALOGUE.get("DEADLINE")?.remedy}`), stdout);
+});
+
 test("a product is explained by any of its names, with the corrections to the paper", async () => {
   const [text, json, misspelt] = await Promise.all([
     runCommand(outlastCommand("explain", "Spanner")),

@@ -9,7 +9,7 @@ import { METRICS } from "../../src/core/api/metric-table.ts";
 import type { TimeSeriesSet } from "../../src/verify/evidence/series.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { VERBS } from "../../src/cli/verbs.ts";
-import { ERROR_CATALOGUE } from "../../src/core/errors/catalogue.ts";
+import { findErrorEntry } from "../../src/core/errors/catalogue.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { outlastCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
 import { REMOVED_METRICS } from "./compare.ts";
@@ -193,7 +193,7 @@ test("every metric of the last release is still defined", () => {
 test("every error code of the last release is in the catalogue", () => {
   // EPROTO is an errno name that the recording picked up. Outlast never reported it as its own code.
   assert.deepEqual(
-    namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code) && code !== "EPROTO"),
+    namesIn("error-codes.txt").filter((code) => findErrorEntry(code) === undefined && code !== "EPROTO"),
     [],
   );
 });

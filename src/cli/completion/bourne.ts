@@ -1,7 +1,6 @@
 // Generates the completion scripts for bash (3.2 or newer) and zsh, which share their lookup functions.
+import { shellQuote } from "../../core/text/shell-quote.ts";
 import { type CompletionCandidate, type CompletionNode, type LookupRow, lookupTables } from "./tree.ts";
-
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /** Defines a function that sets the array `found` to the words of the first pattern that matches its argument, or fails. */
 function lookup([name, rows]: [string, LookupRow[]]): string {
@@ -9,11 +8,11 @@ function lookup([name, rows]: [string, LookupRow[]]): string {
     // An operand's position stays unquoted, because it may be the pattern "*".
     const pattern =
       word === null
-        ? quoted(path)
+        ? shellQuote(path)
         : name === "operand"
-          ? quoted(`${path}/`) + word
-          : quoted(`${path}/${word}`);
-    return `    ${pattern}) found=(${result.map(quoted).join(" ")}) ;;`;
+          ? shellQuote(`${path}/`) + word
+          : shellQuote(`${path}/${word}`);
+    return `    ${pattern}) found=(${result.map(shellQuote).join(" ")}) ;;`;
   });
   return `_outlast_${name}() {\n  case $1 in\n${cases.join("\n")}\n    *) found=(); return 1 ;;\n  esac\n}\n`;
 }

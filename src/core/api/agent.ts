@@ -1,7 +1,7 @@
 // The schemas of an agent's status and readiness report. agent-routes.ts lists the routes that serve them.
 import * as z from "zod";
+import { siteProblemSchema } from "./site-problem.ts";
 import { TLS_STAGES } from "./tls-stage.ts";
-import type { ErrorCode } from "../errors/catalogue.ts";
 import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";
 import { operationResponseSchema } from "./operations.ts";
@@ -99,17 +99,6 @@ export const agentSiteReportSchema = z.object({
  */
 export const ENGINE_METADATA_FORMAT = 2;
 
-const siteProblem = z.object({
-  code: z.string() as unknown as z.ZodType<ErrorCode>, // later releases may add codes
-  severity: z.enum(["blocking", "warning"]),
-  cause: z.string(),
-  remedy: z.string(),
-  /** Set on a warning if a check could not run. */
-  unverified: z.literal(true).optional(),
-  /** The site and component that this site cannot reach. */
-  peer: z.object({ site: z.string(), part: z.enum(["store", "engine"]) }).optional(),
-});
-
 export const agentStatusSchema = z.object({
   site: z.string(),
   /** How long each fact has had its current value, as seen since the agent started (src/failover/agent/api/fact-ages.ts). */
@@ -165,7 +154,7 @@ export const agentStatusSchema = z.object({
         .object({
           /** Null until the first check has finished. */
           ageMs: z.number().nullable(),
-          problems: z.array(siteProblem).readonly(),
+          problems: z.array(siteProblemSchema).readonly(),
           /** The store revision of the replication password that last worked for all peers, or null if none has. */
           passwordRevision: z.int().nullable().optional(),
         })
@@ -299,15 +288,15 @@ export const agentStatusSchema = z.object({
     .object({
       ports: z.array(servedPortSchema).readonly(),
       /** Ports that other hosts cannot reach. A failure of the site's own probe is in `recovery.readiness`. */
-      problems: z.array(siteProblem).readonly(),
+      problems: z.array(siteProblemSchema).readonly(),
       /** On a standby that could be promoted, the hosts whose probes of its port for writers got through in the last 10 s. */
       standbyReachedFrom: z.array(z.string()).optional(),
     })
     .optional(),
   /** The problems of a site of a distributed workload, which has no `recovery`. */
-  problems: z.array(siteProblem).readonly().optional(),
+  problems: z.array(siteProblemSchema).readonly().optional(),
   /** At the primary's site, the data losses that await 'outlast review'. They do not restrict any site. */
-  unreviewedLosses: z.array(siteProblem).readonly().optional(),
+  unreviewedLosses: z.array(siteProblemSchema).readonly().optional(),
   /** This site's certificate, if it must be renewed by hand. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** How far this site is on the way from clear text to TLS. Absent in release 0.1.0. */
@@ -337,3 +326,10 @@ type RecoveryStatus = NonNullable<AgentStatus["recovery"]>;
 /** Returns the problem that `recovery` or `recovery.store` reports, whose field keeps its released name. */
 export const reportedProblemOf = (part: Pick<RecoveryStatus, "complaint"> | undefined): string | null =>
   part?.complaint ?? null;
+
+/** A readiness check that is older than this no longer counts as verification. */
+const READINESS_VALID_MS = 10_000;
+
+/** Takes the readiness as an agent reports it. */
+export const isReadinessVerified = (readiness: { readonly ageMs: number | null } | undefined): boolean =>
+  readiness?.ageMs != null && readiness.ageMs <= READINESS_VALID_MS;

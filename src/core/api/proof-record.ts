@@ -251,7 +251,7 @@ export function withoutEndedPlaceholders(
 }
 
 /** The hosts that write records have clocks of their own. */
-const CLOCK_SKEW_MS = 300_000;
+const RECORD_AHEAD_MAX_MS = 300_000;
 
 /** The latest time that a document states. */
 export const latestTimeOf = (document: ProofRecord | ScheduleEntry): string => {
@@ -261,4 +261,4 @@ export const latestTimeOf = (document: ProofRecord | ScheduleEntry): string => {
 };
 
 export const isDatedInFuture = (document: ProofRecord | ScheduleEntry, nowMs: number): boolean =>
-  Date.parse(latestTimeOf(document)) > nowMs + CLOCK_SKEW_MS;
+  Date.parse(latestTimeOf(document)) > nowMs + RECORD_AHEAD_MAX_MS;

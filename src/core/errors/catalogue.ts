@@ -69,9 +69,21 @@ export const ERROR_CATALOGUE: ReadonlyMap<string, ErrorEntry> = new Map(
   ERROR_AREAS.flatMap((area) => Object.entries(area)).sort(([a], [b]) => (a < b ? -1 : 1)),
 );
 
-/** Also finds the entry of a passed-on code, such as SQLSTATE_42501. */
+/** Codes that have been merged into others. Stored histories and records, and agents of the last release, still have them. */
+const MERGED_CODES: ReadonlyMap<string, ErrorCode> = new Map([
+  ["DATABASE_READ_ONLY", "READ_ONLY"],
+  ["NOT_LINUX", "LINUX_NEEDED"],
+  ["NO_ANSWER", "DEADLINE"],
+  ["NO_ANSWER_IN_TIME", "DEADLINE"],
+  ["NO_TLS_THERE", "NO_TLS"],
+  ["RUN_IS_THERE", "RUN_EXISTS"],
+  ["STARTS_OR_STOPS", "MEMBER_NOT_READY"],
+  ["TARGET_READ_ONLY", "READ_ONLY"],
+]);
+
+/** Also finds the entry of a merged code, and of a passed-on one such as SQLSTATE_42501. */
 export const findErrorEntry = (code: string): ErrorEntry | undefined =>
-  ERROR_CATALOGUE.get(code) ??
+  ERROR_CATALOGUE.get(MERGED_CODES.get(code) ?? code) ??
   Object.entries(EXTERNAL_ERRORS).find(([, { pattern }]) => pattern.test(code))?.[1].entry;
 
 export const formatExitCodes = ({ exitCodes }: ErrorEntry): string =>

@@ -23,8 +23,9 @@ export const ENGINES_REQUESTS_ERRORS = {
   DEADLINE: {
     exitCodes: [3],
     meaning:
-      "No connection or response arrived before the request's deadline. A write that was sent may still take effect.",
-    remedy: "This is expected during an outage. Otherwise, check the server's load and the network.",
+      "No connection or response arrived before the request's deadline. A write that was sent may still take effect, for example if it is waiting for a synchronous standby.",
+    remedy:
+      "This is expected during an outage. Otherwise, check the server's load, the network and any firewall; every node of a Redis Cluster must be reachable at the address that CLUSTER SLOTS reports. Read a value back before you retry its write.",
   },
   DEADLOCK: {
     exitCodes: [],
@@ -121,8 +122,8 @@ export const ENGINES_REQUESTS_ERRORS = {
     remedy: "Retry the statement. If this recurs, look for long-running transactions.",
   },
   MEMBER_NOT_READY: {
-    exitCodes: [],
-    meaning: "PostgreSQL refused the connection because it is starting up or shutting down.",
+    exitCodes: [3],
+    meaning: "PostgreSQL refused the connection because it is starting up, recovering or shutting down.",
     remedy: "Retry when the server accepts connections.",
   },
   NODE_BUSY: {
@@ -158,12 +159,6 @@ export const ENGINES_REQUESTS_ERRORS = {
     meaning:
       "The request was not sent, because it was cancelled or its connection had already closed. It had no effect.",
     remedy: "Retry the request.",
-  },
-  NO_ANSWER_IN_TIME: {
-    exitCodes: [3],
-    meaning:
-      "PostgreSQL, MariaDB or Cassandra did not respond before the deadline. A write may still take effect, for example if it is waiting for a synchronous standby.",
-    remedy: "Read the value back before you retry, and check the sites with `outlast status`.",
   },
   NO_CONNECTION: {
     exitCodes: [3],

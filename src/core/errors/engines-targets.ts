@@ -131,12 +131,6 @@ export const ENGINES_TARGETS_ERRORS = {
       "The Redis primary accepted a write, but fewer replicas acknowledged it than the option wait requires. The write's outcome is unknown.",
     remedy: "Check that the replicas are connected and have caught up.",
   },
-  NO_ANSWER: {
-    exitCodes: [3],
-    meaning: "The connection attempt to a Redis or Valkey server timed out.",
-    remedy:
-      "Check the host, the port and any firewall. In a cluster, every node must be reachable at the address that CLUSTER SLOTS reports.",
-  },
   NO_CLUSTER: {
     exitCodes: [3],
     meaning: "The URL uses redis+cluster://, but the server is not a Redis Cluster node.",
@@ -177,13 +171,10 @@ export const ENGINES_TARGETS_ERRORS = {
   },
   NO_TLS: {
     exitCodes: [3],
-    meaning: "The connection requires TLS, but the MySQL or MariaDB server does not support it.",
-    remedy: "Enable TLS on the server, or use ssl-mode=DISABLED.",
-  },
-  NO_TLS_THERE: {
-    exitCodes: [3],
-    meaning: "The URL asks for TLS, but the Redis or Valkey server did not complete a TLS handshake.",
-    remedy: "Use the server's TLS port, or redis:// instead of rediss://.",
+    meaning:
+      "The connection requires TLS, but the MySQL, MariaDB, Redis or Valkey server does not offer it on this port.",
+    remedy:
+      "Enable TLS on the server or use its TLS port. Otherwise, use ssl-mode=DISABLED, or redis:// instead of rediss://.",
   },
   ONLY_APPENDS: {
     exitCodes: [3],
@@ -241,23 +232,12 @@ export const ENGINES_TARGETS_ERRORS = {
     meaning: "The target already holds data from an earlier run with the same name.",
     remedy: "Remove the earlier run with `outlast measure clean`.",
   },
-  RUN_IS_THERE: {
-    exitCodes: [3],
-    meaning: "Redis or Valkey already holds keys from an earlier run with the same name.",
-    remedy: "Remove the earlier run with `outlast measure clean`.",
-  },
   SENT_TWICE: {
     exitCodes: [3],
     meaning:
       "A write found that its unique id already exists, although Outlast sends each write only once. A proxy is probably retrying writes.",
     remedy:
       "Disable automatic retries, such as mysql-query_retries_on_failure in ProxySQL or transaction_replay in MaxScale.",
-  },
-  STARTS_OR_STOPS: {
-    exitCodes: [3],
-    meaning:
-      "The PostgreSQL server refused the connection because it is starting up, recovering or shutting down.",
-    remedy: "Wait until the server accepts connections.",
   },
   STILL_LISTED: {
     exitCodes: [3],

@@ -72,9 +72,9 @@ export const HOST_ERRORS = {
       "Specify another directory with `--data`. If nothing else uses the directory, change its owner as the message shows.",
   },
   LINUX_NEEDED: {
-    exitCodes: [3],
-    meaning: "This command or option works only on Linux.",
-    remedy: "Run it on Linux, for example in a virtual machine.",
+    exitCodes: [1, 3],
+    meaning: "This command or option works only on Linux. The lab needs Linux namespaces.",
+    remedy: "Use a Linux machine, virtual machine or container.",
   },
   MACHINE_NOT_SUPPORTED: {
     exitCodes: [1],
@@ -100,11 +100,6 @@ export const HOST_ERRORS = {
       "The package was installed from a Git clone without running its 'prepare' script, which builds the application. npm does not run it with --ignore-scripts or --global.",
     remedy:
       'Reinstall it without --ignore-scripts, or install the packed tarball: `npm install --global "$(npm pack --silent URL)"`.',
-  },
-  NOT_LINUX: {
-    exitCodes: [1],
-    meaning: "The lab needs Linux namespaces, and this system is not Linux.",
-    remedy: "Use a Linux machine, virtual machine or container.",
   },
   NOT_ON_DISK: {
     exitCodes: [3],

@@ -26,11 +26,6 @@ export const RESTORE_ERRORS = {
       "The live database uses the SQL_ASCII encoding, so `outlast restore-rows` cannot compare its text values reliably.",
     remedy: "Copy the rows manually with psql's `\\copy`.",
   },
-  DATABASE_READ_ONLY: {
-    exitCodes: [3],
-    meaning: "The server given to `outlast restore-rows` is a read-only standby or replica.",
-    remedy: "Connect to the primary.",
-  },
   GENERATED_VALUES_DIFFER: {
     exitCodes: [1, 5],
     meaning:

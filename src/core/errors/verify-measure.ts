@@ -224,11 +224,6 @@ export const VERIFY_MEASURE_ERRORS = {
     remedy:
       "Create the tables at every site, and replicate them like your own (docs/how-to/active-active.md#create-the-tables).",
   },
-  TARGET_READ_ONLY: {
-    exitCodes: [3],
-    meaning: "The measurement's target does not accept writes, usually because it is a standby.",
-    remedy: "Specify the primary, or list all database hosts so that they are tried in turn.",
-  },
   TARGET_UNKNOWN: {
     exitCodes: [2],
     meaning: "The scheme of the URL is not one that Outlast can measure.",

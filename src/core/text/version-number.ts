@@ -9,3 +9,6 @@ export function compareVersions(one: string, other: string): number {
   }
   return 0;
 }
+
+/** Returns the first two components: "10.11" for "10.11.6". */
+export const versionSeries = (version: string): string => version.split(".").slice(0, 2).join(".");

@@ -3,7 +3,7 @@ import { describeCreatedToken, prepareJoining, storeJoinToken } from "../joining
 import { withClientIdentity } from "../../platform/certificates/tls-identity.ts";
 import { realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import { isFailing, type Problem } from "../../core/problem.ts";
 import type { Failure } from "../../core/outcome.ts";
 import { rejectUnknownSites } from "../../core/plan/known-sites.ts";
 import type { Plan } from "../../core/plan/plan.ts";
@@ -139,11 +139,10 @@ async function prepareAdoption(
   };
 }
 
-function refuseBlocking(problems: readonly SiteProblem[], site: string, print: (line: string) => void): void {
-  for (const { code, severity, cause, remedy } of problems) {
-    if (severity === "blocking")
-      throwIfRefused({ code, definite: true, what: cause, where: `site ${site}`, next: remedy });
-    print(`Warning: ${cause}; ${remedy}.`);
+function refuseBlocking(problems: readonly Problem[], site: string, print: (line: string) => void): void {
+  for (const problem of problems) {
+    if (isFailing(problem)) throwIfRefused({ ...problem, definite: true, where: `site ${site}` });
+    print(`Warning: ${problem.what}; ${problem.next}.`);
   }
 }
 

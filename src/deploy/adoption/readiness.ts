@@ -6,7 +6,7 @@ import { diskProblems } from "../../failover/agent/readiness/disks.ts";
 import { newPeerCheck } from "../../failover/agent/readiness/peers.ts";
 import { newBinaryCheck } from "../../failover/agent/readiness/binaries.ts";
 import { type Plan, PORTS } from "../../core/plan/plan.ts";
-import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { asFailing, failing, type Problem } from "../../core/problem.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { nearestExistingDirectory } from "../../engines/postgresql/adoption/adopt.ts";
@@ -38,7 +38,7 @@ export interface AdoptionSite {
 
 const PEER_TIMEOUT_MS = 3_000;
 
-async function portProblems({ plan, site, responses }: AdoptionSite): Promise<SiteProblem[]> {
+async function portProblems({ plan, site, responses }: AdoptionSite): Promise<Problem[]> {
   const address = plan.sites.find(({ name }) => name === site)?.address;
   // If this site's own agent holds the ports, the lock on its directory reports that.
   if (address == null || agentStatusOf(responses, site) !== null) return [];
@@ -47,7 +47,7 @@ async function portProblems({ plan, site, responses }: AdoptionSite): Promise<Si
   return ports
     .filter((_, index) => inUse[index])
     .map((port) =>
-      blockingProblem(
+      failing(
         "PORT_IN_USE",
         `the agent needs ${hostPort(address, port)}, and another process listens there`,
         "stop that process ('ss -ltnp' names it)",
@@ -59,7 +59,7 @@ async function portProblems({ plan, site, responses }: AdoptionSite): Promise<Si
 async function peerProblems(
   { plan, site, responses }: AdoptionSite,
   signal: AbortSignal,
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   const runningPeers = plan.sites.flatMap(({ name, address }) =>
     name !== site && address !== null && agentStatusOf(responses, name)?.recovery?.store.inContact === true
       ? [{ name, address }]
@@ -70,14 +70,11 @@ async function peerProblems(
       withTimeout(PEER_TIMEOUT_MS, signal, newPeerCheck(peer, siteAddress(plan, site))),
     ),
   );
-  return problemsByPeer.flat().map((problem) => ({ ...problem, severity: "blocking" }));
+  return problemsByPeer.flat().map(asFailing);
 }
 
 /** Also installs the store's and the fence's binaries. Throws OutlastError if one is unavailable, if the fence does not work, or if another plan uses this server. */
-export async function adoptionProblems(
-  adoptionSite: AdoptionSite,
-  signal: AbortSignal,
-): Promise<SiteProblem[]> {
+export async function adoptionProblems(adoptionSite: AdoptionSite, signal: AbortSignal): Promise<Problem[]> {
   const { plan, installed, dataDirectory, agentData } = adoptionSite;
   adoptionResultOrThrow(
     await etcdEngine({ ...etcdProvisioningOptions(), progress: printProgress }).provision(null, signal),

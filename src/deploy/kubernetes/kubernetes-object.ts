@@ -29,6 +29,12 @@ export interface ConditionState {
   readonly message: string;
 }
 
+export const trueCondition = (reason: string, message: string): ConditionState => ({
+  status: "True",
+  reason,
+  message,
+});
+
 export const falseCondition = (reason: string, message: string): ConditionState => ({
   status: "False",
   reason,

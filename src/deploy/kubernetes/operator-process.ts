@@ -1,4 +1,5 @@
 // Connects the operator to its API server and to the agents and DNS servers of each plan, and runs it.
+import { readPastFailovers } from "../../failover/client/last-failover.ts";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { querySites } from "../../failover/client/query-sites.ts";
 import { fetchTunnelStatus } from "../../network/east-west/tunnel-client.ts";
@@ -84,6 +85,10 @@ export async function runOperatorProcess(
         clock,
         log,
         queryAgents,
+        queryLosses: async (plan, status, requestSignal) => {
+          const read = () => readPastFailovers(plan, status, requestSignal);
+          return (await withClientIdentity(await identityFor(plan), read)).problems;
+        },
         queryTunnel,
         probePort: probeConnection,
         probeHalfOpen,

@@ -70,7 +70,7 @@ function workloadHealth(workload: WorkloadStatus): ConditionState {
     first === undefined ? "the workload does not meet its objectives" : `${first.type}: ${first.message}`,
     ...problems
       .filter(({ severity }) => severity !== "warning")
-      .map(({ code, location, cause }) => (location === null ? code : `${location}: ${cause} (${code})`)),
+      .map(({ code, where, what }) => (where === undefined ? code : `${where}: ${what} (${code})`)),
     ...next,
     ...(awaitsReview
       ? [`recover the writes that you need, then run: kubectl outlast review ${name} --reason TEXT`]
@@ -241,4 +241,10 @@ export function buildPlanResourceStatus(options: PlanResourceStatusOptions): Pla
     ...(lastProof === null ? {} : { lastProof }),
     next,
   };
+}
+
+/** The resource's controller has written its status within the last two heartbeats. */
+export function isObservedRecently(resource: KubernetesObject, now: string): boolean {
+  const observed = storedConditions(resource).find(({ type }) => type === "Observed");
+  return Date.parse(now) - Date.parse(observed?.lastTransitionTime ?? "") <= 2 * HEARTBEAT_MS;
 }

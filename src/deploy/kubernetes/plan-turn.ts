@@ -1,4 +1,6 @@
 // Defines what the steps of a plan's reconciliation share: the cluster, and the memory that outlasts a turn.
+import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
+import type { LocatedProblem } from "../../core/problem.ts";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import type { SiteResponse } from "../../failover/status/site-response.ts";
 import type { BalancerOnlyStatus } from "../../network/balancer/status/assess.ts";
@@ -16,7 +18,6 @@ import type { TunnelReading } from "./site/link-conditions.ts";
 import type { SiteObjectCache } from "./site/object-cache.ts";
 import type { SiteStorage } from "./site/claim.ts";
 import type { PermissionCheck } from "./teams/permission-check.ts";
-import type { ExternalFindings } from "../../failover/status/external-problems.ts";
 
 export interface ReconcileContext {
   readonly api: KubernetesClient;
@@ -39,8 +40,14 @@ export interface ReconcileContext {
   ) => Promise<Readonly<Record<string, ConditionState>>>;
   /** Queries the agents. Throws OutlastError if no query can even be attempted. */
   readonly queryAgents: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
+  /** Finds the data losses that await a review. Throws like `queryAgents`. */
+  readonly queryLosses: (
+    plan: Plan,
+    status: WorkloadStatus,
+    signal: AbortSignal,
+  ) => Promise<readonly LocatedProblem[]>;
   /** Queries the DNS servers and gateways. Returns an error message if no query can even be attempted. */
-  readonly queryBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
+  readonly queryBalancers: (plan: Plan, signal: AbortSignal) => Promise<readonly LocatedProblem[] | string>;
   /** Like `queryBalancers`, for a plan without a workload. */
   readonly queryBalancerOnly: (
     plan: RoutingPlan,

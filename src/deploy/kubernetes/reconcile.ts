@@ -1,4 +1,5 @@
 // Reconciles one plan: applies this cluster's objects if necessary, queries the agents, and writes the plan's status.
+import type { LocatedProblem } from "../../core/problem.ts";
 import { siteKubernetes } from "../../core/plan/kubernetes.ts";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
@@ -46,7 +47,7 @@ import { checkClaimOwner } from "./teams/claim-owner.ts";
 import { certificatePermission } from "./teams/permissions.ts";
 import { otherNetworkPlacement, placementKey, sitePlacement } from "./teams/placement.ts";
 import { aggregateStatus } from "../../strategies/status.ts";
-import { type ExternalFindings, withExternalProblems } from "../../failover/status/external-problems.ts";
+import { withExternalProblems } from "../../failover/status/external-problems.ts";
 
 const NOT_DEPLOYED = failingConnector("this cluster runs no site of the plan");
 
@@ -158,7 +159,7 @@ interface SiteObservation {
 
 function withBalancerFindings(
   workload: SiteObservation["workload"],
-  findings: ExternalFindings | string | null,
+  findings: readonly LocatedProblem[] | string | null,
 ): SiteObservation["workload"] {
   if (findings === null || !("conditions" in workload)) return workload;
   return typeof findings === "string"
@@ -239,7 +240,11 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
 }
 
 export async function queryWorkloadStatus(
-  { cluster: { queryAgents, clock }, memory, signal }: Pick<PlanTurn, "cluster" | "memory" | "signal">,
+  {
+    cluster: { queryAgents, queryLosses, clock },
+    memory,
+    signal,
+  }: Pick<PlanTurn, "cluster" | "memory" | "signal">,
   plan: Plan,
 ): Promise<WorkloadStatus | ConditionState> {
   try {
@@ -257,17 +262,8 @@ export async function queryWorkloadStatus(
         "TlsMissing",
         `the plan requires TLS, but the running sites do not use it yet: remove spec.certificates, and follow ${ENABLE_TLS_GUIDE}`,
       );
-    const losses = responses.flatMap(({ site: location, status }) =>
-      (status.kind === "known" ? (status.value.unreviewedLosses ?? []) : []).map((loss) => ({
-        ...loss,
-        location,
-        definite: true,
-      })),
-    );
-    return withExternalProblems(aggregateStatus(plan, responses, { wall: clock.wall() }), {
-      problems: losses,
-      warnings: [],
-    });
+    const status = aggregateStatus(plan, responses, { wall: clock.wall() });
+    return withExternalProblems(status, await queryLosses(plan, status, signal));
   } catch (cause) {
     if (!(cause instanceof OutlastError)) throw cause;
     const { code, what, next } = cause.failure;

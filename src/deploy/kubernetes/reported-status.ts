@@ -25,3 +25,7 @@ export const conditionOf = (
   type: string,
 ): ReportedStatus["conditions"][number] | undefined =>
   reportedStatusOf(object).conditions.find((each) => each.type === type);
+
+export const hasReadyCondition = (
+  conditions: readonly { readonly type: string; readonly status: string }[] = [],
+): boolean => conditions.some(({ type, status }) => type === "Ready" && status === "True");

@@ -2,8 +2,7 @@
 // or refuses. Pure.
 //
 //  A file that install did not write, or that has been modified since, is never overwritten.
-import type { ErrorCode } from "../../core/errors/catalogue.ts";
-import { definiteError, OutlastError } from "../../core/outcome.ts";
+import { refusalError } from "../../core/outcome.ts";
 import { parsePlan } from "../../plan/parse.ts";
 import { INSTALL_PATHS, sameInstallTarget, TUNNEL_SERVICE, type InstallTarget } from "./layout.ts";
 import { fileDigest, type InstallRecord, wasWrittenByInstall } from "./install-record.ts";
@@ -37,9 +36,6 @@ export type InstallChange =
   | { readonly action: "hand over"; readonly directory: DesiredDirectory }
   | { readonly action: "file"; readonly file: DesiredFile; readonly isNew: boolean }
   | { readonly action: "enable" | "start"; readonly service: string };
-
-const refusalError = (code: ErrorCode, what: string, where: string, next: string): OutlastError =>
-  definiteError(code, 4, what, where, next);
 
 /**
  * Throws OutlastError (exit 4) if another site or gateway is installed, or an existing file or directory is not ours.

@@ -5,7 +5,7 @@ import { withSeverityForUse } from "./host-problems.ts";
 
 const PROBLEMS = [failing, warning].map((problem) => problem("DATABASE_UNUSABLE", "", ""));
 const severities = (task: Parameters<typeof withSeverityForUse>[1]) =>
-  withSeverityForUse(PROBLEMS, task).map(({ severity }) => severity);
+  withSeverityForUse(PROBLEMS, task).map(({ severity = "failing" }) => severity);
 
 test("what the host lacks fails every restore except that of a copy for reading", () => {
   assert.deepEqual(severities({}), ["warning", "warning"]);

@@ -18,5 +18,5 @@ test("only a request that was rejected before it was sent fails definitely", () 
   assert.equal(classify(0x2200), "REFUSED definite");
   assert.equal(classify(0x1200, "QUORUM", true), "NOT_ANSWERED_BY_COPIES definite");
   assert.equal(classifyCassandraError(new Error("closed"), false, false, "site a").definite, false);
-  assert.equal(classifyCassandraError(new Error("closed"), false, true, "site a").code, "NO_ANSWER_IN_TIME");
+  assert.equal(classifyCassandraError(new Error("closed"), false, true, "site a").code, "DEADLINE");
 });

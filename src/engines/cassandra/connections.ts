@@ -43,8 +43,7 @@ export function classifyCassandraError(
   });
   const unknownOutcomeAdvice =
     "the outcome is unknown and the operation may still take effect: read the value back before you retry";
-  if (aborted)
-    return failure("NO_ANSWER_IN_TIME", false, "timed out waiting for a response", unknownOutcomeAdvice);
+  if (aborted) return failure("DEADLINE", false, "timed out waiting for a response", unknownOutcomeAdvice);
   if (!(cause instanceof CqlError))
     return failure("CONNECTION_LOST", false, errorMessage(cause), unknownOutcomeAdvice);
   const { code, message, consistency } = cause;

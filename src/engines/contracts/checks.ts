@@ -1,6 +1,6 @@
 // Defines how an agent checks that its engine can serve clients, be promoted and rejoin. All checks use new
 // connections, as clients and peers do.
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import type { EngineInstallation, MemberSpec } from "./process.ts";
 
 export interface CheckedMember {
@@ -25,7 +25,7 @@ export type SiteCheckResult =
   | { readonly kind: "slow" }
   | {
       readonly kind: "examined";
-      readonly problems: readonly SiteProblem[];
+      readonly problems: readonly Problem[];
       /** Why the test write failed; null if it succeeded or was not attempted. */
       readonly writeError: string | null;
       /** The server's own processes, without client sessions. */
@@ -35,7 +35,7 @@ export type SiteCheckResult =
 
 export type PeerLogin =
   | { readonly kind: "unreachable"; readonly cause: string }
-  | { readonly kind: "answered"; readonly problems: readonly SiteProblem[] };
+  | { readonly kind: "answered"; readonly problems: readonly Problem[] };
 
 /** Checks that each database can be opened and used with the locales and libraries of this site. */
 export interface DatabaseChecks {
@@ -43,9 +43,9 @@ export interface DatabaseChecks {
    * Opens the databases that are due, which are all of them if `processIdentity`, the engine's identity, has changed. Returns null
    * while some database has no result and none is known to be unusable.
    */
-  examine(processIdentity: string, signal: AbortSignal): Promise<readonly SiteProblem[] | null>;
+  examine(processIdentity: string, signal: AbortSignal): Promise<readonly Problem[] | null>;
   /** Opens as many as time allows, whether or not they are due, and returns all known problems. */
-  examineAll(signal: AbortSignal): Promise<readonly SiteProblem[]>;
+  examineAll(signal: AbortSignal): Promise<readonly Problem[]>;
 }
 
 export interface EngineChecks {
@@ -60,7 +60,7 @@ export interface EngineChecks {
     /** Logs in at another site with the credentials that replication and rewinding use. */
     logIn(peer: { readonly name: string; readonly address: string }, signal: AbortSignal): Promise<PeerLogin>;
     /** Why the running engine would not start again with its configuration files as they are now. */
-    restartProblems(signal: AbortSignal): Promise<readonly SiteProblem[]>;
+    restartProblems(signal: AbortSignal): Promise<readonly Problem[]>;
     /** The directories that the engine writes to. */
     directories(): Promise<readonly string[]>;
   };

@@ -1,5 +1,5 @@
 // Defines what a running member reports about itself.
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import type { Reading } from "../../core/outcome.ts";
 import type { ReplicationBacklog } from "./active-active.ts";
 
@@ -48,7 +48,7 @@ export interface MemberObservation {
   /** On a standby: the error with which replication last failed, if the engine reports it. */
   readonly replicationError?: ReplicationError;
   /** Problems that the engine's driver has diagnosed. Unlike an alarm, a problem does not take a primary out of service. */
-  readonly problems?: readonly SiteProblem[];
+  readonly problems?: readonly Problem[];
   /** Which of the member's files could not be updated, and why. */
   readonly unwritten?: string;
   /** Databases whose indexes were built with a different collation version than this site has. */

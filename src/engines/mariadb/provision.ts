@@ -1,4 +1,5 @@
 // Describes the sources of MariaDB and its tools (../shared/provision-binaries.ts).
+import { versionSeries } from "../../core/text/version-number.ts";
 import type { Outcome } from "../../core/outcome.ts";
 import { tooOldMessage } from "../../core/outside-tools.ts";
 import type { EngineInstallation } from "../contracts/engine.ts";
@@ -11,15 +12,13 @@ import {
 const BINARIES = ["mariadbd", "mariadb", "mariadb-dump", "mariadb-binlog", "mariadb-install-db"] as const;
 export type MariadbBinaryName = (typeof BINARIES)[number];
 
-const seriesOf = (version: string): string => version.split(".").slice(0, 2).join(".");
-
 export const MARIADB: EngineBinaries = {
   engine: "mariadb",
   title: "MariaDB",
   programs: BINARIES,
   versionOutputPattern: /Ver (\d+\.\d+\.\d+)-MariaDB/,
   series: ["11.8", "11.4", "10.11"],
-  seriesOf,
+  seriesOf: versionSeries,
   versionPattern: /^1\d\.\d{1,2}(?:\.\d{1,2})?$/,
   unusableReason: (version) => tooOldMessage("mariadb", version),
   installedDirectories: () => [["/usr/sbin", "/usr/libexec", "/usr/bin"]], // Red Hat keeps the server in libexec,

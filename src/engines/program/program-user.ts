@@ -1,5 +1,5 @@
 // Runs a program as the user that its plan names, and reports a plan that names none. Pure.
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import type { Failure } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { ProgramSpec } from "../../core/plan/program.ts";
@@ -78,11 +78,11 @@ export function missingProgramUser({ workload: { program } }: Pick<Plan, "worklo
   };
 }
 
-export const programUserProblems = (plan: Pick<Plan, "workload">): SiteProblem[] =>
+export const programUserProblems = (plan: Pick<Plan, "workload">): Problem[] =>
   missingProgramUser(plan) === null
     ? []
     : [
-        warningProblem(
+        warning(
           "PROGRAM_USER_MISSING",
           "the application is started as root, because the plan names no user for it",
           "set spec.workload.program.user to its account, or to root if its command needs that, and restart the agents one at a time",

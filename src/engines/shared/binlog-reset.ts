@@ -1,6 +1,6 @@
 // The problem of a primary whose log position has gone back, which only MariaDB's can. Both the engine and the agent report it,
 // because only the agent finds the earlier position in the store after it has restarted.
-import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../core/problem.ts";
 
 /** Covers the transactions between the last observation and the reset. */
 const SKIP_MARGIN = 1_000_000;
@@ -17,8 +17,8 @@ export const skipUsedGtidsStatements = (highestPosition: number): string[] => [
   "UPDATE outlast.life SET times = times + 1",
 ];
 
-export const binlogResetProblem = (highestPosition: number): SiteProblem =>
-  blockingProblem(
+export const binlogResetProblem = (highestPosition: number): Problem =>
+  failing(
     "BINLOG_RESET",
     `the primary's GTID position has gone back from ${highestPosition}, as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
     `wait until a replica has been reseeded, and if this problem remains, run on the primary: ${skipUsedGtidsStatements(highestPosition).join("; ")}`,

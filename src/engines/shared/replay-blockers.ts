@@ -1,7 +1,7 @@
 // Decides when to end the client sessions of a standby that has lost its source. A failover waits until the standby has
 // replayed its log, and a reader's lock can prevent that indefinitely. The fence does not help: it cuts a reader off, but
 // the server keeps the idle session and its locks.
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import type { Outcome, Reading } from "../../core/outcome.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
@@ -19,10 +19,10 @@ const QUERY_MAX_MS = 500;
 export function watchReplayBlockers(
   clock: Clock,
   endSessions: (signal: AbortSignal) => Promise<Outcome<unknown>>,
-): (reading: Reading<MemberObservation>, signal: AbortSignal) => Promise<readonly SiteProblem[]> {
+): (reading: Reading<MemberObservation>, signal: AbortSignal) => Promise<readonly Problem[]> {
   const isDue = trackSustainedCondition(clock, GRACE_MS);
   let isDetached = false;
-  let problems: readonly SiteProblem[] = [];
+  let problems: readonly Problem[] = [];
   return async (reading, signal) => {
     // The lock may block the status query too, so the last known state counts.
     const view = reading.kind === "known" ? reading.value.replication : undefined;
@@ -35,7 +35,7 @@ export function watchReplayBlockers(
       ended.kind === "done" || view === undefined
         ? []
         : [
-            warningProblem(
+            warning(
               "CHECK_FAILED",
               `cannot check for sessions that block replay: ${ended.failure.what}`,
               "if a failover is waiting for this standby, end its client sessions",

@@ -2,7 +2,7 @@
 // refused connection also takes one round trip. Timeouts are ignored, because peers and balancers detect partitions.
 import { linkBetween, type Plan, PORTS } from "../../core/plan/plan.ts";
 import { linkProblems } from "../../core/failover/link-problems.ts";
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import type { ProblemBoard } from "./readiness/problem-board.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { CONNECTION_REFUSED } from "../../platform/protocols/tcp/port-probe.ts";
@@ -64,12 +64,12 @@ export function assessLink(
 const DEVIATION_MIN_MS = 50;
 
 /** Warns only of a deviation that is large enough to affect the timeouts. */
-export function linkDeviationProblems(to: string, measurement: LinkMeasurement | null): SiteProblem[] {
+export function linkDeviationProblems(to: string, measurement: LinkMeasurement | null): Problem[] {
   if (measurement?.deviates !== true) return [];
   const { plannedMs, measuredMs } = measurement;
   if (Math.abs(measuredMs - plannedMs) <= DEVIATION_MIN_MS) return [];
   return [
-    warningProblem(
+    warning(
       "LINK_DIFFERS_FROM_PLAN",
       `the round trip to ${to} is ${Math.round(measuredMs)} ms, but the plan states ${plannedMs} ms, so ${measuredMs > plannedMs ? "timeouts may be too short" : "a failover may wait longer than necessary"}`,
       `check the network, or set this link's roundTrip in spec.links to ${Math.ceil(measuredMs)}ms`,
@@ -82,7 +82,7 @@ export async function monitorLinks(options: LinkMonitorOptions, signal: AbortSig
   const { plan, site, peers, problems, clock, log, intervalMs = INTERVAL_MS } = options;
   problems?.report(
     "link timings",
-    linkProblems(plan).map(({ reason, remedy }) => warningProblem("LINK_TOO_LONG", reason, remedy)),
+    linkProblems(plan).map(({ reason, remedy }) => warning("LINK_TOO_LONG", reason, remedy)),
   );
   const timeoutMs = linkTimeoutMs(TIMEOUT_MS, "message", planDelay(plan));
   const links = peers.map(({ name, address }) => ({

@@ -2,6 +2,7 @@
 // the state of that member and the store. It has no data, engine, fence or front-end. It never coordinates, seals or
 // serves, and writes nothing to the store.
 import { join } from "node:path";
+import { siteProblemJson } from "../../core/api/site-problem.ts";
 import { dataSites, type Plan } from "../../core/plan/plan.ts";
 import { factAgesMs, type FactAges, statusFacts, updateFactAges } from "./api/fact-ages.ts";
 import { startGenerationMonitor } from "./forced-recovery/monitor.ts";
@@ -162,7 +163,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       plan: options.plan,
       status: () => ({
         ...witnessStatus(observations()),
-        problems: storeFilter.problems(),
+        problems: storeFilter.problems().map(siteProblemJson),
         heldForMs: factAgesMs(ages, clock.nowMs()),
       }),
       report: () => witnessReport(observations()),

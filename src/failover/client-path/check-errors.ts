@@ -1,5 +1,5 @@
 // Turns the checks of the client path that keep failing to run into problems.
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { PROBE_VALID_MS } from "./observations.ts";
 import { PROBE_INTERVAL_MS } from "./service-probe.ts";
@@ -13,7 +13,7 @@ export interface CheckError {
 export interface CheckErrors {
   /** `error` is null if the check has run. */
   record(check: string, error: CheckError | null): void;
-  problems(): SiteProblem[];
+  problems(): Problem[];
 }
 
 const CHECKS_MAX = 256;
@@ -38,8 +38,8 @@ export function newCheckErrors(clock: Pick<Clock, "nowMs">): CheckErrors {
       return [...errors.values()]
         .filter(({ sinceMs, atMs }) => atMs - sinceMs >= PROBE_INTERVAL_MS)
         .map(({ cause, isTimeout }) => ({
-          ...warningProblem("CHECK_FAILED", cause, REMEDY),
-          ...(isTimeout === true ? {} : { unverified: true }),
+          ...warning("CHECK_FAILED", cause, REMEDY),
+          ...(isTimeout === true ? {} : { severity: "unknown" }),
         }));
     },
   };

@@ -1,5 +1,6 @@
 // An agent's part in checking that clients get through: it probes its own ports, judges what other hosts report about
 // them, and probes the other sites in turn (docs/adr/0060-client-path-probes.md). No result starts a failover.
+import { siteProblemJson } from "../../core/api/site-problem.ts";
 import type { AgentStatus } from "../../core/api/agent.ts";
 import type {
   ClientService,
@@ -8,7 +9,7 @@ import type {
   ProbeTarget,
   ServedPort,
 } from "../../core/api/client-path.ts";
-import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../core/problem.ts";
 import { dataSites, hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { addressedSites, siteAddress } from "../../core/plan/site-address.ts";
 import { hostPort } from "../../core/text/host-port.ts";
@@ -59,7 +60,7 @@ export interface ClientPath {
   /** Records an observer's results, and returns the ports that it should probe next. */
   receive(report: ProbeReport, sourceAddress: string): Promise<readonly ProbeTarget[]>;
   /** Returns null unless the site's own probe shows that the port is blocked. */
-  localProblem(service: ClientService): SiteProblem | null;
+  localProblem(service: ClientService): Problem | null;
   /**
    * The cause, if the port resets the site's own probe, as a closed fence does. If the probe is only dropped, a firewall may
    * still admit real clients, so their route must stay.
@@ -185,9 +186,9 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
 
   const isOfStandbyPort = ({ service, reportedAtMs }: Observation): boolean =>
     service === standby?.writePort()?.service && clock.nowMs() - reportedAtMs <= SILENCE_MS;
-  const gatewayProblems = new Map<string, { readonly problem: SiteProblem; readonly atMs: number }>();
+  const gatewayProblems = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
 
-  function problems(): SiteProblem[] {
+  function problems(): Problem[] {
     for (const [name, { atMs }] of gatewayProblems)
       if (clock.nowMs() - atMs > SILENCE_MS) gatewayProblems.delete(name);
     const servedObservations = currentObservations().filter((each) => !isOfStandbyPort(each));
@@ -213,7 +214,7 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     gatewayProblems.delete(name);
     if (problem === undefined || gatewayProblems.size >= OBSERVATIONS_MAX) return;
     gatewayProblems.set(name, {
-      problem: blockingProblem(problem.code, `on ${name}, ${problem.cause}`, `on ${name}, ${problem.remedy}`),
+      problem: failing(problem.code, `on ${name}, ${problem.cause}`, `on ${name}, ${problem.remedy}`),
       atMs: clock.nowMs(),
     });
   }
@@ -265,12 +266,12 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     return lastMs > sinceMs && clock.nowMs() - lastMs <= PROBE_VALID_MS ? lastMs : null;
   }
 
-  function localProblem(service: ClientService): SiteProblem | null {
+  function localProblem(service: ClientService): Problem | null {
     const blocked = localProbes.get(service)?.result()?.blocked ?? null;
     const port = servedTarget(service)?.port;
     if (blocked === null || port === undefined || reachedFromOutsideAtMs(service, blocked.sinceMs) !== null)
       return null;
-    return blockingProblem(
+    return failing(
       "CLIENT_PATH_BROKEN",
       `the database answers behind the fence, but a client on the site itself cannot connect to ${hostPort(address, port)} (${blocked.cause})`,
       `look in 'nft list ruleset' for a rule that blocks port ${port}, and run 'outlast check --preflight' on this site to test its fence; 'outlast switchover' moves the primary to another site`,
@@ -322,14 +323,14 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     localProblem,
     refusal: (service) =>
       localProbes.get(service)?.result()?.blocked?.isReset === true
-        ? (localProblem(service)?.cause ?? null)
+        ? (localProblem(service)?.what ?? null)
         : null,
     status() {
       const standbyPort = standby?.writePort();
       const outsideResult = standbyPort && outsideResults(currentObservations(), standbyPort, clock.nowMs());
       return {
         ports: servedPorts().map(servedPort),
-        problems: problems(),
+        problems: problems().map(siteProblemJson),
         standbyReachedFrom: outsideResult?.reachedFrom,
       };
     },

@@ -25,7 +25,7 @@ const after = (
   return last === undefined ? [] : [last];
 };
 const severities = (observations: readonly Observation[], served = [TARGET]) =>
-  blockedPortProblems(observations, served, "10.0.0.1").map(({ severity }) => severity);
+  blockedPortProblems(observations, served, "10.0.0.1").map(({ severity = "failing" }) => severity);
 
 test("a site that was never admitted is no problem, and tries again only every 30 s or in a new epoch", () => {
   const seen = after(SITE, DROPPED, DROPPED);
@@ -42,9 +42,9 @@ test("a site that was never admitted is no problem, and tries again only every 3
 });
 
 test("a blocked probe is a problem if it got through before, here or at another site, or comes from a gateway", () => {
-  assert.deepEqual(severities(after(SITE, REPLY, DROPPED, DROPPED)), ["blocking"]);
-  assert.deepEqual(severities(after(SITE, DROPPED, { ...DROPPED, hasReached: true })), ["blocking"]);
-  assert.deepEqual(severities(after(GATEWAY, DROPPED, DROPPED)), ["blocking"]);
+  assert.deepEqual(severities(after(SITE, REPLY, DROPPED, DROPPED)), ["failing"]);
+  assert.deepEqual(severities(after(SITE, DROPPED, { ...DROPPED, hasReached: true })), ["failing"]);
+  assert.deepEqual(severities(after(GATEWAY, DROPPED, DROPPED)), ["failing"]);
 });
 
 test("a failure counts only if the next probe confirms it in the same epoch", () => {
@@ -61,7 +61,7 @@ test("a blocked port remains a warning after the primary has moved, until a prob
   const blocked = [REPLY, DROPPED, DROPPED];
   assert.deepEqual(severities(after(SITE, ...blocked), []), ["warning"]);
   assert.deepEqual(severities(after(SITE, ...blocked), [next]), ["warning"]);
-  assert.deepEqual(severities(after(SITE, ...blocked, { ...next, ...DROPPED }), [next]), ["blocking"]);
+  assert.deepEqual(severities(after(SITE, ...blocked, { ...next, ...DROPPED }), [next]), ["failing"]);
   assert.deepEqual(severities(after(SITE, ...blocked, { ...next, ...REPLY }), [next]), []);
 });
 

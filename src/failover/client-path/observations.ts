@@ -9,12 +9,7 @@ import type {
   ProbeTarget,
   ServedPort,
 } from "../../core/api/client-path.ts";
-import {
-  blockingProblem,
-  impairmentProblem,
-  type SiteProblem,
-  warningProblem,
-} from "../../core/failover/site-problem.ts";
+import { failing, impairmentProblem, type Problem, warning } from "../../core/problem.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 
 /** What one observer has seen of one port. */
@@ -104,7 +99,7 @@ export function blockedPortProblems(
   observations: readonly Observation[],
   servedPorts: readonly ProbeTarget[],
   address: string,
-): SiteProblem[] {
+): Problem[] {
   const isCurrent = ({ service, epoch }: Observation) =>
     servedPorts.some((each) => each.service === service && each.epoch === epoch);
   return [...Map.groupBy(observations.filter(isBlocked), ({ port }) => port)].map(
@@ -112,12 +107,12 @@ export function blockedPortProblems(
       const current = blockedObservations.filter(isCurrent);
       const endpoint = `the client port ${hostPort(address, port)}`;
       return current.length > 0
-        ? blockingProblem(
+        ? failing(
             "CLIENT_PORT_BLOCKED",
             `${endpoint} answers on the site itself, but cannot be reached from ${listBlocked(current)}`,
             openPortRemedy(port, current),
           )
-        : warningProblem(
+        : warning(
             "CLIENT_PORT_BLOCKED",
             `${endpoint} could not be reached from ${listBlocked(blockedObservations)} when that was last checked`,
             openPortRemedy(port, blockedObservations),
@@ -130,7 +125,7 @@ export function blockedPortProblems(
  * `observations` are the recent ones of a standby's read-write port. If no host gets through, a failover prefers another
  * site.
  */
-export function standbyPortProblems(observations: readonly Observation[], address: string): SiteProblem[] {
+export function standbyPortProblems(observations: readonly Observation[], address: string): Problem[] {
   const lastReachedMs = Math.max(...observations.flatMap(({ reachedAtMs }) => reachedAtMs ?? []));
   // The result of a host that has gone silent must not outlast the repair.
   const blocked = observations.filter(
@@ -139,7 +134,7 @@ export function standbyPortProblems(observations: readonly Observation[], addres
   const port = blocked[0]?.port;
   if (port === undefined) return [];
   const buildProblem = observations.some(({ reachedAtMs }) => reachedAtMs !== null)
-    ? blockingProblem
+    ? failing
     : impairmentProblem;
   return [
     buildProblem(

@@ -1,11 +1,11 @@
-// Finds the actual data loss of the failover that began the current epoch, and the losses that await a review, for `outlast status`.
+// Finds the actual data loss of the failover that began the current epoch, and the losses that await a review, for `outlast status` and the operator.
+import { isFailing, type LocatedProblem, unverified } from "../../core/problem.ts";
 import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
 import { actualLossLabel } from "../../core/api/history-labels.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import { unreviewedLosses } from "../state-machine/workflows/loss-review.ts";
 import { isHandover } from "../state-machine/workflows/steps.ts";
-import type { ExternalProblem } from "../status/external-problems.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
 import { fetchFailoverHistory } from "./history.ts";
 import type { SiteQueryOptions } from "./query-sites.ts";
@@ -40,47 +40,50 @@ export function lastFailoverOf(items: readonly AgentHistoryEntry[], epoch: numbe
 
 export interface PastFailovers {
   readonly lastFailover: LastFailover | null;
-  readonly problems: readonly ExternalProblem[];
+  readonly problems: readonly LocatedProblem[];
 }
 
 const NO_FAILOVERS: PastFailovers = { lastFailover: null, problems: [] };
 
+export async function readPastFailovers(
+  plan: Plan,
+  { phase, primary, epoch }: WorkloadStatus,
+  signal: AbortSignal,
+): Promise<PastFailovers> {
+  if (phase !== "serving" || primary === null || epoch === null || epoch <= 1) return NO_FAILOVERS;
+  try {
+    const history = await fetchFailoverHistory(plan, primary, signal);
+    if (history === null) return NO_FAILOVERS;
+    const { items } = history;
+    const problems = unreviewedLosses(items).map((loss) => ({ ...loss, where: primary }));
+    return { lastFailover: lastFailoverOf(items, epoch), problems };
+  } catch (error) {
+    if (!(error instanceof OutlastError)) throw error;
+    const what = `the history cannot be read: ${error.failure.what}`;
+    return {
+      lastFailover: notChecked(epoch, what),
+      problems: [{ ...unverified("CHECK_FAILED", what, error.failure.next), where: primary }],
+    };
+  }
+}
+
+/** Caches the result of `readPastFailovers`. */
 export function pastFailoversReader(
   plan: Plan,
   { clock, signal }: Pick<SiteQueryOptions, "clock" | "signal">,
 ): (status: WorkloadStatus) => Promise<PastFailovers> {
-  let last: { readonly epoch: number; readonly untilMs: number; readonly result: PastFailovers } | null =
-    null;
+  let last: {
+    readonly epoch: number | null;
+    readonly untilMs: number;
+    readonly result: PastFailovers;
+  } | null = null;
 
-  async function read(primary: string, epoch: number): Promise<PastFailovers> {
-    try {
-      const history = await fetchFailoverHistory(plan, primary, signal);
-      if (history === null) return NO_FAILOVERS;
-      const { items } = history;
-      const problems = unreviewedLosses(items).map(({ code, cause, remedy }) => ({
-        location: primary,
-        definite: true,
-        code,
-        cause,
-        remedy,
-      }));
-      return { lastFailover: lastFailoverOf(items, epoch), problems };
-    } catch (error) {
-      if (!(error instanceof OutlastError)) throw error;
-      const { what, next: remedy } = error.failure;
-      const cause = `the history cannot be read: ${what}`;
-      return {
-        lastFailover: notChecked(epoch, cause),
-        problems: [{ location: primary, definite: false, code: "CHECK_FAILED", cause, remedy }],
-      };
-    }
-  }
-
-  return async ({ phase, primary, epoch }) => {
-    if (phase !== "serving" || primary === null || epoch === null || epoch <= 1) return NO_FAILOVERS;
+  return async (status) => {
+    const { phase, primary, epoch } = status;
+    if (phase !== "serving" || primary === null) return NO_FAILOVERS;
     if (last?.epoch === epoch && clock.nowMs() < last.untilMs) return last.result;
-    const result = await read(primary, epoch);
-    const isRead = result.problems.every(({ definite }) => definite);
+    const result = await readPastFailovers(plan, status, signal);
+    const isRead = result.problems.every(isFailing);
     last = { epoch, untilMs: clock.nowMs() + (isRead ? REREAD_MS : RETRY_MS), result };
     return result;
   };

@@ -1,9 +1,10 @@
 // Queries all agents in parallel, each with a timeout. An agent that does not respond is reported as unknown, with the
 // reason.
 import type { z } from "zod";
+import { siteProblemJson } from "../../core/api/site-problem.ts";
 import { type AgentStatus, agentStatusSchema, agentSiteReportSchema } from "../../core/api/agent.ts";
 import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../core/api/oldest-release.ts";
-import { blockingProblem } from "../../core/failover/site-problem.ts";
+import { failing } from "../../core/problem.ts";
 import type { Reading } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import { requestErrorMessage } from "../../platform/protocols/http/client.ts";
@@ -19,7 +20,7 @@ export interface SiteQueryOptions {
   readonly signal: AbortSignal;
 }
 
-const TOO_OLD_PROBLEM = blockingProblem("AGENT_TOO_OLD", `the agent ${TOO_OLD}`, TOO_OLD_REMEDY);
+const TOO_OLD_PROBLEM = siteProblemJson(failing("AGENT_TOO_OLD", `the agent ${TOO_OLD}`, TOO_OLD_REMEDY));
 
 const checkedStatusSchema = agentStatusSchema.transform(
   (status): AgentStatus =>

@@ -1,5 +1,7 @@
 // Formats and watches the result of `outlast status`, for a plan with or without a workload.
 import { stringify } from "yaml";
+import type { WorkloadStatus } from "../status/workload-status.ts";
+import { siteProblemJson } from "../../core/api/site-problem.ts";
 import type { BalancerOnlyStatus } from "../../network/balancer/status/assess.ts";
 import {
   balancerStatusChangeKey,
@@ -37,6 +39,13 @@ const documentOf = (
   status: { ...status, ...extraFields },
 });
 
+const workloadStatusJson = (status: WorkloadStatus) => ({
+  ...status,
+  sites: status.sites.map((site) => ({ ...site, problems: site.problems.map(siteProblemJson) })),
+});
+/** The status as JSON and YAML output spell it. */
+export type WorkloadStatusJson = ReturnType<typeof workloadStatusJson>;
+
 export const workloadView = ({
   status,
   backups,
@@ -52,7 +61,7 @@ export const workloadView = ({
     ...(backups === null ? [] : formatPlanBackupStatus(backups, status.name)),
     ...(proof === null ? [] : formatProofStatus(proof)),
   ].join("\n"),
-  document: documentOf("WorkloadStatus", status, {
+  document: documentOf("WorkloadStatus", workloadStatusJson(status), {
     problems: reportProblems({ status, backups, missingBackup, proof }).map(problemJson),
     ...(backups === null ? {} : { backups: "unknown" in backups ? backups : backupGroupStatusJson(backups) }),
     ...(proof === null ? {} : { proofRecords: withJsonProblems(proof) }),

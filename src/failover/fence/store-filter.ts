@@ -1,7 +1,7 @@
 // Admits only the plan's sites to the consensus store's ports, with or without TLS. The rules outlive the agent, as its
 // store member does.
 import { PORTS } from "../../core/plan/plan.ts";
-import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../core/problem.ts";
 import { orThrow } from "../../core/outcome.ts";
 import {
   applyNftScript,
@@ -26,7 +26,7 @@ export interface StoreFilterOptions {
 }
 
 export interface StoreFilter extends AsyncDisposable {
-  problems(): readonly SiteProblem[];
+  problems(): readonly Problem[];
 }
 
 const STORE_PORTS = `{ ${PORTS.storeClient}, ${PORTS.storePeer} }`;
@@ -75,7 +75,7 @@ export async function startStoreFilter(options: StoreFilterOptions): Promise<Sto
   const stop = new AbortController();
   let tools: { readonly nft: string } | null = null;
   let installed: { readonly rules: string; readonly listing: string | null } | null = null;
-  let problems: readonly SiteProblem[] = [];
+  let problems: readonly Problem[] = [];
 
   async function install(): Promise<void> {
     tools ??= {
@@ -96,7 +96,7 @@ export async function startStoreFilter(options: StoreFilterOptions): Promise<Sto
     problems = await install().then(
       () => [],
       (cause: unknown) => [
-        blockingProblem(
+        failing(
           "STORE_NOT_FILTERED",
           `any machine can connect to the consensus store, because its nftables rules cannot be installed: ${errorMessage(cause)}`,
           "install nftables, and run the agent with CAP_NET_ADMIN, as 'outlast install' does",

@@ -3,7 +3,7 @@
 // The plan excludes a site by leaving it out of the candidates. A site also excludes itself, with a flag in its seal record, for as long
 // as it replays with a delay or has a problem that rules out a promotion. A second flag marks an impaired site, which is used only if no
 // other site can do the job (docs/adr/0061).
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
@@ -11,7 +11,7 @@ import type { ClusterView } from "./cluster-view.ts";
 export type PromotionLimit = "unpromotable" | "impaired" | "unchecked";
 
 export function promotionLimitOf(
-  problems: readonly SiteProblem[],
+  problems: readonly Problem[],
   haveAllChecksRun: boolean,
 ): PromotionLimit | null {
   if (problems.some(({ promotion }) => promotion === "never")) return "unpromotable";

@@ -26,7 +26,8 @@ import {
   describeReplay,
   describeTransfer,
 } from "./progress.ts";
-import { canTakeOver, isBlocking, siteProblemsOf } from "./readiness.ts";
+import { isFailing } from "../../core/problem.ts";
+import { canTakeOver, siteProblemsOf } from "./readiness.ts";
 import {
   siteReportOf,
   type SiteResponse,
@@ -169,7 +170,7 @@ const allProblemsOf = (
     ...siteProblemsOf(responses, site),
     ...blockedPortProblemsOf(responses, site),
     ...(currentEpoch === null ? [] : unroutedSiteProblemsOf(plan, site, currentEpoch.record.primary)),
-  ].toSorted((a, b) => Number(isBlocking(b)) - Number(isBlocking(a)));
+  ].toSorted((a, b) => Number(isFailing(b)) - Number(isFailing(a)));
 
 /** Returns false if any check certainly fails, true if all certainly pass, and otherwise null. */
 function meetsObjectives(
@@ -179,10 +180,10 @@ function meetsObjectives(
 ): boolean | null {
   if (conditions.some(({ status }) => status === "False")) return false;
   const problems = sites.flatMap((site) => site.problems);
-  if (problems.some(isBlocking)) return false;
+  if (problems.some(isFailing)) return false;
   if (tolerances.some(({ promised: count, atMost }) => atMost < count)) return false;
   const isCertain =
-    !problems.some(({ unverified }) => unverified) &&
+    !problems.some(({ severity }) => severity === "unknown") &&
     conditions.every(({ status }) => status === "True") &&
     tolerances.every(({ promised: count, now: certain }) => certain >= count);
   return isCertain ? true : null;

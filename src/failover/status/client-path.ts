@@ -1,7 +1,8 @@
 // Summarises how far the path of clients to the sites that can commit has been checked. Pure.
-import type { AgentStatus } from "../../core/api/agent.ts";
+import { problemFromSiteJson } from "../../core/api/site-problem.ts";
+import { type AgentStatus, isReadinessVerified } from "../../core/api/agent.ts";
 import type { ServedPort } from "../../core/api/client-path.ts";
-import { blockingProblem, isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../core/problem.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import { eligibleSites, unroutedPromotableSites } from "../../network/balancer/routing/policy.ts";
 import { type ConditionVerdict, conditionVerdict, listSites } from "./conditions.ts";
@@ -10,25 +11,19 @@ import { agentStatusOf, siteReportOf, type SiteResponse } from "./site-response.
 import type { ClientPathStatus } from "./workload-status.ts";
 
 /** These concern clients alone, so they do not affect the site's readiness for a failover. */
-export const blockedPortProblemsOf = (
-  responses: readonly SiteResponse[],
-  site: string,
-): readonly SiteProblem[] => agentStatusOf(responses, site)?.clientPath?.problems ?? [];
+export const blockedPortProblemsOf = (responses: readonly SiteResponse[], site: string): readonly Problem[] =>
+  agentStatusOf(responses, site)?.clientPath?.problems.map(problemFromSiteJson) ?? [];
 
 /**
  * The balancers do not probe a site that their policy omits. A failover ignores the policy, so once such a site is the
  * primary, they keep sending clients to the former one.
  */
-export function unroutedSiteProblemsOf(
-  plan: Plan,
-  site: string,
-  primary: string | null,
-): readonly SiteProblem[] {
+export function unroutedSiteProblemsOf(plan: Plan, site: string, primary: string | null): readonly Problem[] {
   if (eligibleSites(plan).includes(site)) return [];
   const addToPolicy = `add ${site} to balancer.policy.primarySecondary and restart the balancers`;
   if (site === primary)
     return [
-      blockingProblem(
+      failing(
         "PRIMARY_NOT_ROUTED",
         `the balancers send no clients to the primary, because primarySecondary does not list ${site}`,
         `run 'outlast switchover --to SITE' with a listed site, or ${addToPolicy}`,
@@ -36,7 +31,7 @@ export function unroutedSiteProblemsOf(
     ];
   if (!unroutedPromotableSites(plan).includes(site)) return [];
   return [
-    blockingProblem(
+    failing(
       "STANDBY_NOT_ROUTED",
       `a failover may promote ${site}, but clients would not follow, because primarySecondary does not list it`,
       `${addToPolicy}, or give the site promote: never`,

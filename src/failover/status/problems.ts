@@ -4,7 +4,6 @@ import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { meetsFaultTolerance } from "./aggregate.ts";
 import { RPO_UNKNOWN } from "./conditions.ts";
 import type { StatusCondition, WorkloadStatus } from "./workload-status.ts";
-import { problemAtSite } from "../../core/failover/site-problem.ts";
 
 const CONDITION_PROBLEMS = {
   Available: ["WORKLOAD_UNAVAILABLE", "correct the problems that 'outlast status' lists for the primary"],
@@ -22,12 +21,13 @@ const ofConditions = (conditions: readonly StatusCondition[]): Problem[] =>
 /** A silent agent leaves the health known if the other sites meet every objective without it. */
 const ofSites = ({ sites, asPromised }: WorkloadStatus): Problem[] =>
   sites.flatMap(({ site, problems }) =>
-    problems.map((problem) =>
-      problemAtSite(
-        site,
-        problem.code === "AGENT_SILENT" && asPromised !== true ? { ...problem, unverified: true } : problem,
-      ),
-    ),
+    problems.map((problem) => ({
+      ...problem,
+      where: site,
+      ...(problem.code === "AGENT_SILENT" && problem.severity === "warning" && asPromised !== true
+        ? { severity: "unknown" as const }
+        : {}),
+    })),
   );
 
 const ofObjectives = ({ survives }: WorkloadStatus): Problem[] =>

@@ -1,6 +1,7 @@
 // The problems and the failover readiness of each site, from the checks that its agent reports. Pure.
-import type { AgentStatus } from "../../core/api/agent.ts";
-import { isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { asFailing, isFailing, type Problem } from "../../core/problem.ts";
+import { problemFromSiteJson } from "../../core/api/site-problem.ts";
+import { type AgentStatus, isReadinessVerified } from "../../core/api/agent.ts";
 import { stateProblems } from "./remedies.ts";
 import { type SiteResponse, agentStatusOf } from "./site-response.ts";
 import type { Certainty, SiteStatus, WorkloadStatus } from "./workload-status.ts";
@@ -9,18 +10,18 @@ import type { Certainty, SiteStatus, WorkloadStatus } from "./workload-status.ts
  * An unreachable peer indicates a network problem only if that peer is running. Otherwise, the peer's own status
  * explains it.
  */
-function withPeerState(problem: SiteProblem, responses: readonly SiteResponse[]): SiteProblem[] {
+function withPeerState(problem: Problem, responses: readonly SiteResponse[]): Problem[] {
   if (problem.peer === undefined) return [problem];
   const peer = agentStatusOf(responses, problem.peer.site);
   const isPeerRunning =
     problem.peer.part === "store"
       ? peer?.recovery?.store.inContact === true
       : peer?.member.observed.kind === "known";
-  return isPeerRunning ? [{ ...problem, severity: "blocking" }] : [];
+  return isPeerRunning ? [asFailing(problem)] : [];
 }
 
-/** Blocking problems first. */
-export function siteProblemsOf(responses: readonly SiteResponse[], site: string): readonly SiteProblem[] {
+/** Failing problems first. */
+export function siteProblemsOf(responses: readonly SiteResponse[], site: string): readonly Problem[] {
   const status = agentStatusOf(responses, site);
   const ownProblems = [...(status?.recovery?.readiness?.problems ?? []), ...(status?.problems ?? [])];
   // The role is the same on all sites, so its failed logins to peers add no information.
@@ -29,12 +30,10 @@ export function siteProblemsOf(responses: readonly SiteResponse[], site: string)
     : null;
   const reported = ownProblems
     .filter(({ code }) => code !== redundantCode)
-    .flatMap((problem) => withPeerState(problem, responses));
-  const all = [...reported, ...stateProblems(responses, site, reported.some(isBlocking))];
-  return [...all.filter(isBlocking), ...all.filter((problem) => !isBlocking(problem))];
+    .flatMap((problem) => withPeerState(problemFromSiteJson(problem), responses));
+  const all = [...reported, ...stateProblems(responses, site, reported.some(isFailing))];
+  return [...all.filter(isFailing), ...all.filter((problem) => !isFailing(problem))];
 }
-
-export const isBlocking = ({ severity }: SiteProblem): boolean => severity === "blocking";
 
 /** The agent checks readiness, but has no recent result. A witness checks nothing. */
 export function isUnverified(status: AgentStatus | null): boolean {
@@ -48,7 +47,7 @@ export function canTakeOver(responses: readonly SiteResponse[], site: string, da
   if (status === null) return "unknown";
   const { recovery } = status;
   if (recovery === undefined || recovery.role === "primary" || data === "no") return "no";
-  if (siteProblemsOf(responses, site).some(isBlocking)) return "no";
+  if (siteProblemsOf(responses, site).some(isFailing)) return "no";
   return isReadinessVerified(recovery.readiness) ? data : "unknown";
 }
 

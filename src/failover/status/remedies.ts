@@ -1,12 +1,12 @@
 // Turns the state that an agent reports, or its silence, into problems with a remedy. Pure.
 import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import { PORTS } from "../../core/plan/plan.ts";
-import { blockingProblem, type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
 import type { SiteResponse } from "./site-response.ts";
 import { storeMemberProblem } from "./store-contact.ts";
 
-const silentAgent = (reason: string): SiteProblem =>
-  warningProblem(
+const silentAgent = (reason: string): Problem =>
+  warning(
     "AGENT_SILENT",
     `the agent does not answer (${reason})`,
     /certificate/i.test(reason)
@@ -15,12 +15,12 @@ const silentAgent = (reason: string): SiteProblem =>
   );
 
 /** Settings with which a standby could not be promoted, or a server not started again. */
-function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
+function settingProblems({ member: { observed } }: AgentStatus): Problem[] {
   if (observed.kind === "unknown") return [];
   const { alarms, settings } = observed.value;
   const overridden = alarms.flatMap((alarm) => /^SETTING_OVERRIDDEN (\w+)$/.exec(alarm)?.[1] ?? []);
   const problems = overridden.map((name) =>
-    blockingProblem(
+    failing(
       "SETTING_OVERRIDDEN",
       `ALTER SYSTEM has set ${name}, which Outlast changes during a failover`,
       `run ALTER SYSTEM RESET ${name} and SELECT pg_reload_conf() there`,
@@ -28,7 +28,7 @@ function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
   );
   if (settings?.broken != null)
     problems.push(
-      blockingProblem(
+      failing(
         "CONFIGURATION_INVALID",
         `PostgreSQL rejects its configuration and would not start again (${settings.broken})`,
         "correct that line",
@@ -38,17 +38,12 @@ function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
 }
 
 /** The site may still be the best one to promote, so this blocks nothing. */
-function corruptPageProblems({ site, member: { observed }, recovery }: AgentStatus): SiteProblem[] {
+function corruptPageProblems({ site, member: { observed }, recovery }: AgentStatus): Problem[] {
   const { damaged = [] } = observed.kind === "known" ? observed.value : {};
   if (damaged.length === 0) return [];
   const moveFirst = recovery?.role === "primary" ? "'outlast switchover', then " : "";
   const remedy = `run ${moveFirst}'outlast reinitialise ${site} --reason TEXT'`;
-  return [
-    {
-      ...warningProblem("PAGE_CORRUPT", `corrupt page on disk in ${damaged.join(", ")}`, remedy),
-      unverified: true,
-    },
-  ];
+  return [unverified("PAGE_CORRUPT", `corrupt page on disk in ${damaged.join(", ")}`, remedy)];
 }
 
 /** A primary that answers too slowly may still renew its lease, and a failover without --depose-primary is then refused. */
@@ -56,14 +51,14 @@ const lastResort = (site: string, isPrimary: boolean): string =>
   `run 'outlast ${isPrimary ? "failover --depose-primary" : `reinitialise ${site}`} --reason TEXT'`;
 
 /** These are warnings because the conditions already count the site as missing. */
-function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[] {
+function absenceProblems({ site, member, recovery }: AgentStatus): Problem[] {
   if (recovery === undefined) return [];
-  const problems: SiteProblem[] = [];
+  const problems: Problem[] = [];
   if (recovery.store.inContact !== true)
     problems.push(storeMemberProblem(recovery.store.inContact === false));
   if (recovery.distrust?.includes("consensus store") === true)
     problems.push(
-      warningProblem(
+      warning(
         "AGENTS_DISAGREE",
         `the agent does not trust the consensus store: ${recovery.distrust}`,
         `on this site, run 'outlast unfence --site ${site} --reason TEXT'; if a host was restored from a snapshot, first see "After restoring the consensus store" in docs/how-to/failover.md`,
@@ -72,7 +67,7 @@ function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[]
   if (member.data === "empty" || recovery.role === "witness" || recovery.doing !== null) return problems;
   if (member.observed.kind === "unknown")
     problems.push(
-      warningProblem(
+      warning(
         "DATABASE_DOWN",
         `the database does not answer (${member.observed.reason})`,
         `correct what member.log in the agent's directory reports; if it cannot be repaired, ${lastResort(site, reportedEpochOf({ recovery })?.primary === site)}`,
@@ -88,7 +83,7 @@ export function stateProblems(
   responses: readonly SiteResponse[],
   site: string,
   isExplained: boolean,
-): SiteProblem[] {
+): Problem[] {
   const status = responses.find((response) => response.site === site)?.status;
   if (status === undefined) return [];
   if (status.kind === "unknown") return [silentAgent(status.reason)];

@@ -1,5 +1,4 @@
 // Formats a workload's status as text: the most important facts first, then the conditions, then each site.
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
 import { meetsFaultTolerance } from "./aggregate.ts";
 import { formatAge } from "./progress.ts";
 import type {
@@ -11,7 +10,7 @@ import type {
   FaultTolerance,
   WorkloadStatus,
 } from "./workload-status.ts";
-import { isHealthy, type Problem } from "../../core/problem.ts";
+import { isFailing, isHealthy, type Problem, severityOf } from "../../core/problem.ts";
 import { workloadProblems } from "./problems.ts";
 
 const MARKS = { True: "yes", False: "NO", Unknown: "unknown" } as const;
@@ -84,15 +83,16 @@ function describeStandbyLag(bytes: number | null, ms: number | null, unit: LagUn
   return ms === null ? [] : [`latest snapshot ${formatAge(ms)} old`];
 }
 
-function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["severity"]): string[] {
-  const label = severity === "blocking" ? "PROBLEM" : "warning";
+function problemLines(sites: readonly SiteStatus[], label: "PROBLEM" | "warning"): string[] {
   const siteProblems = sites.flatMap(({ site, problems }) =>
-    problems.filter((problem) => problem.severity === severity).map((problem) => ({ site, ...problem })),
+    problems
+      .filter((problem) => isFailing(problem) === (label === "PROBLEM"))
+      .map((problem) => ({ site, ...problem })),
   );
   // A problem that several sites have is printed once.
   const grouped = Map.groupBy(
     siteProblems,
-    ({ code, cause, remedy }) => `${cause} (${code})\n    remedy: ${remedy}`,
+    ({ code, what, next }) => `${what} (${code})\n    remedy: ${next}`,
   );
   return [...grouped].flatMap(([text, group]) =>
     `  ${label} on ${group.map(({ site }) => site).join(", ")}: ${text}`.split("\n"),
@@ -102,7 +102,7 @@ function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["sever
 /** The lines of conditions and objectives describe their problems without the codes that alerts name. */
 function codesLine(problems: readonly Problem[]): string[] {
   const codes = new Set(
-    problems.filter(({ location }) => location === null).map(({ severity, code }) => `${code} (${severity})`),
+    problems.filter(({ where }) => where === undefined).map((each) => `${each.code} (${severityOf(each)})`),
   );
   return codes.size === 0 ? [] : [`  problem codes: ${[...codes].join(", ")}`];
 }
@@ -173,7 +173,7 @@ export function statusLines(
   const versions = new Set(sites.flatMap(({ version }) => version ?? []));
   return [
     headline,
-    ...problemLines(sites, "blocking"),
+    ...problemLines(sites, "PROBLEM"),
     rpoLine(status.rpo),
     ...(status.rto === undefined ? [] : [rtoLine(status.rto)]),
     ...survives.map((each) => `  ${describeFaultTolerance(each)}`),

@@ -1,10 +1,10 @@
 // Describes a site's store member that is out of contact, for `outlast status` and for the agent's log. Pure.
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 
 /** `answers` is whether the member responds, although it has no quorum. */
-export const storeMemberProblem = (answers: boolean): SiteProblem =>
-  warningProblem(
+export const storeMemberProblem = (answers: boolean): Problem =>
+  warning(
     "STORE_MEMBER_DOWN",
     answers
       ? "this site's member of the consensus store (etcd) has no quorum, or is behind it"
@@ -20,7 +20,7 @@ export function storeContactTracker(): (
   hasQuorum: boolean | null,
   nowMs: number,
   isAttached?: boolean,
-) => SiteProblem[] {
+) => Problem[] {
   let contactMs = Number.POSITIVE_INFINITY;
   let failedPolls = 0;
   return (hasQuorum, nowMs, isAttached = false) => {

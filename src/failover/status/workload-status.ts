@@ -2,7 +2,7 @@
 // they come from several machines. RFC 3339 times are the caller's wall clock minus the age. Null means unknown, which
 // never counts as healthy.
 import type { FailureDomain } from "../../core/plan/plan.ts";
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 
 export type Certainty = "yes" | "no" | "unknown";
 
@@ -134,7 +134,7 @@ export interface SiteStatus {
   readonly remark: string | null;
   /** "yes" only for a standby that has recently passed every readiness check. */
   readonly canTakeOver: Certainty;
-  readonly problems: readonly SiteProblem[];
+  readonly problems: readonly Problem[];
   /** The running engine's version, or null if the site has no engine or does not respond. */
   readonly version: string | null;
   /** Null if the site replays WAL without a delay. */

@@ -40,14 +40,13 @@ import { startDnsProviders } from "./providers/start-providers.ts";
 import { startBalancerApi } from "./control-api.ts";
 import { healthReportMaxAgeMs, regionView, type ReceivedHealthReport } from "./routing/region-view.ts";
 import type { ReachabilityRow } from "../../core/routing/health.ts";
-import { withCommitCheck } from "./health/commit/commit-check.ts";
+import { openSiteCheck } from "./health/commit/commit-check.ts";
 import { sitesWithoutCommit } from "./health/commit/excluded-sites.ts";
 import { withdrawalReason, withoutHeldGroups } from "./health/commit/withdraw-route.ts";
 import { startDnsObserver, verdictMetrics } from "./health/dns-observer.ts";
 import { failedAddressesKey, withoutFailedAddresses } from "./health/failed-addresses.ts";
 import { startPeerDnsMonitor } from "./health/peer-dns-monitor.ts";
 import { newHealthReportStore } from "./health/report-store.ts";
-import { openTargetCheck } from "./health/target-check.ts";
 import { settingDigests } from "./status/settings.ts";
 
 export interface DnsBalancerOptions {
@@ -94,13 +93,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
   await using stack = new AsyncDisposableStack();
   const check = hasWorkload(plan)
     ? null
-    : stack.use(
-        await withCommitCheck(await openTargetCheck(plan, { clock, log }), plan, {
-          checker: site,
-          clock,
-          log,
-        }),
-      );
+    : stack.use(await openSiteCheck(plan, { checker: site, clock, log }));
   const clients = stack.use(
     await startClientMapSource({ plan, site, stateDirectory: options.stateDirectory, log, clock }),
   );

@@ -13,12 +13,11 @@ import type { DataPlane } from "./data-plane.ts";
 import { clientsRoutedTo } from "./drains/affected-clients.ts";
 import { openDrainReplica } from "./drains/drain-replica.ts";
 import { NO_APPLICATIONS } from "./routing/applications.ts";
-import { withCommitCheck } from "./health/commit/commit-check.ts";
+import { openSiteCheck } from "./health/commit/commit-check.ts";
 import { startSiteMonitor } from "./health/site-monitor.ts";
 import { withoutOutdatedReaders } from "./routing/reader-sites.ts";
 import { routeStore } from "./routing/route-store.ts";
 import { eligibleSites } from "./routing/policy.ts";
-import { openTargetCheck } from "./health/target-check.ts";
 import { openWorkloadCheck } from "./health/workload-check.ts";
 import { dnsServerAddresses, startHealthReportPublisher } from "./health/report-publisher.ts";
 import { decideReaderPaths, type ReaderDecision, sameReaderPaths } from "./routing/reader-paths.ts";
@@ -74,11 +73,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const check = stack.use(
     hasWorkload(plan)
       ? openWorkloadCheck(plan)
-      : await withCommitCheck(await openTargetCheck(plan, { clock, log }), plan, {
-          checker: balancerName,
-          clock,
-          log,
-        }),
+      : await openSiteCheck(plan, { checker: balancerName, clock, log }),
   );
   const plane = (await options.startPlane?.(routeTracker.generation)) ?? null;
   if (plane !== null) stack.use(plane);

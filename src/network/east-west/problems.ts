@@ -1,29 +1,27 @@
 // Lists the problems that a tunnel member reports about itself and its links. Pure.
 import type { TunnelLinkStatus, TunnelProblem, TunnelStatus } from "../../core/api/tunnel.ts";
 import { externalCode } from "../../core/outcome.ts";
-import { type Problem, problemFromFailure } from "../../core/problem.ts";
+import { isFailing, type LocatedProblem, problemJson, severityField } from "../../core/problem.ts";
 
-/** `member`, `what`, `next` and `definite` are the earlier JSON fields for the location, cause, remedy and severity. */
-export interface EastWestProblem extends Problem, Pick<TunnelProblem, "what" | "next"> {
-  /** The member that has reported the problem, or that did not answer. */
-  readonly member: string;
-  /** The other end, for a problem of a link. */
-  readonly peer: string | null;
-  readonly definite: boolean;
+/** `where` is the member that has reported the problem, or that did not answer. */
+export interface EastWestProblem extends LocatedProblem {
+  /** Null unless the problem concerns a link. */
+  readonly otherEnd: string | null;
 }
 
 export const eastWestProblem = (
   severity: "failing" | "unknown",
-  [member, peer]: readonly [member: string, peer: string | null],
+  [where, otherEnd]: readonly [member: string, peer: string | null],
   { code, what, next }: Omit<TunnelProblem, "where">,
-): EastWestProblem => ({
-  ...problemFromFailure(severity, { code: externalCode(code), what, next }),
-  location: member,
-  member,
-  peer,
-  definite: severity === "failing",
-  what,
-  next,
+): EastWestProblem => ({ code: externalCode(code), what, where, next, otherEnd, ...severityField(severity) });
+
+/** Converts a status or a verification of the tunnel to its JSON form. */
+export const eastWestJson = (report: { readonly problems: readonly EastWestProblem[] }): object => ({
+  ...report,
+  problems: report.problems.map((problem) => {
+    const { where: member, otherEnd: peer, what, next } = problem;
+    return { ...problemJson(problem), member, peer, definite: isFailing(problem), what, next };
+  }),
 });
 
 /** A member gives a problem for every link that is not up, and for itself unless it is active (exchange/diagnose.ts). */

@@ -104,8 +104,8 @@ export const unusableHosts = ({ sites }: RoutingPlan, hosts: readonly ResolvedHo
       : [
           {
             path: ["spec", "sites", sites.findIndex(({ name }) => name === site), "address"],
-            reason: problem.cause,
-            remedy: problem.remedy,
+            reason: problem.what,
+            remedy: problem.next,
           },
         ],
   );

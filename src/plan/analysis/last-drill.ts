@@ -13,7 +13,7 @@ const DAY_MS = 86_400_000;
 /** Recovery is commonly rehearsed once a quarter. */
 const DRILL_AGE_MAX_DAYS = 90;
 /** Evidence may come from a machine whose clock is ahead. */
-const CLOCK_SKEW_MAX_MS = 3_600_000;
+const DRILL_AHEAD_MAX_MS = 3_600_000;
 const LISTED_MAX = 5;
 
 export interface ReviewedDrill
@@ -119,7 +119,7 @@ export function reviewDrillsWith(
     const drilled = drilledPlans.get(key) ?? relate(record);
     drilledPlans.set(key, drilled);
     const ageMs = Date.parse(readAt) - Date.parse(start);
-    if (typeof drilled === "string" || !(ageMs >= -CLOCK_SKEW_MAX_MS)) {
+    if (typeof drilled === "string" || !(ageMs >= -DRILL_AHEAD_MAX_MS)) {
       damaged.push({
         id,
         because: typeof drilled === "string" ? drilled : "its start time is invalid or in the future",

@@ -33,10 +33,10 @@ const proofRule = (
   check: ({ proofProblems }) =>
     proofProblems
       .filter(({ code }) => applies(code))
-      .map(({ location, cause, remedy }) => ({
+      .map(({ where, what, next }) => ({
         path: ["spec", "proof"],
-        reason: location === null ? cause : `${location}: ${cause}`,
-        remedy,
+        reason: where === undefined ? what : `${where}: ${what}`,
+        remedy: next,
       })),
 });
 

@@ -53,6 +53,6 @@ test("a name is resolved in the family of the plan's addresses, and a cached add
     })[0];
   assert.equal(choose(["2001:db8::1"])?.address, "2001:db8::1");
   assert.equal(choose([])?.address, null);
-  assert.match(choose([])?.problem?.cause ?? "", /IPv6 address/);
+  assert.match(choose([])?.problem?.what ?? "", /IPv6 address/);
   for (const local of ["::1", "fe80::1"]) assert.equal(choose([local])?.problem?.code, "HOST_NAME_LOOPBACK");
 });

@@ -2,7 +2,7 @@
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { familyOf, type IpFamily, planFamily, isHostName } from "../../core/plan/site-address.ts";
 import type { RoutingPlan } from "../../core/plan/plan.ts";
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 
 /** The resolver's addresses for a name in the plan's family, or why it gave none. */
 export type HostLookupResult = readonly string[] | { readonly failure: string };
@@ -14,7 +14,7 @@ export interface ResolvedHost {
   readonly host: string;
   /** The address to use; null: neither the resolver nor an earlier lookup has a usable one. */
   readonly address: string | null;
-  readonly problem: SiteProblem | null;
+  readonly problem: Problem | null;
 }
 
 export interface KnownAddresses {
@@ -98,7 +98,7 @@ export function chooseHostAddresses(
           ]
         : usable;
     const cause = `the host name ${host} of site ${site} ${what}${lastAddress === null ? "" : `; its last address ${lastAddress} is still used`}`;
-    return { site, host, address: lastAddress, problem: { code, severity: "warning", cause, remedy } };
+    return { site, host, address: lastAddress, problem: warning(code, cause, remedy) };
   });
 }
 

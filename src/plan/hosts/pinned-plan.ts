@@ -3,7 +3,7 @@
 // never applied.
 import { join } from "node:path";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import { waitForOverlayAddress } from "../../network/east-west/plan/local-member.ts";
 import { hasEastWest } from "../../network/east-west/plan/plan-members.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
@@ -23,7 +23,7 @@ export interface PinnedPlan<P extends RoutingPlan = Plan> {
    * Call this once the daemon has started, so that an address it could not start with is never pinned. Repeats the
    * lookups until disposed.
    */
-  watch(report: (problems: readonly SiteProblem[]) => void): Promise<AsyncDisposable>;
+  watch(report: (problems: readonly Problem[]) => void): Promise<AsyncDisposable>;
 }
 
 interface PinningRuntime {

@@ -73,8 +73,8 @@ export function assertHostsResolved(hosts: readonly ResolvedHost[], planFile: st
   );
   const [first] = problems;
   if (first === undefined) return;
-  const what = problems.map(({ cause }) => cause).join("\n");
-  throw definiteError(first.code, 2, what, planFile, first.remedy);
+  const what = problems.map(({ what }) => what).join("\n");
+  throw definiteError(first.code, 2, what, planFile, first.next);
 }
 
 const addressFile = z.object({ addresses: z.record(z.string(), z.union([z.ipv4(), z.ipv6()])) });

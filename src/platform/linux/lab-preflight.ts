@@ -93,7 +93,7 @@ export async function runLabPreflight(
     return {
       passed,
       missing: [
-        missing("NOT_LINUX", what, "this machine", "use a Linux machine, virtual machine or container"),
+        missing("LINUX_NEEDED", what, "this machine", "use a Linux machine, virtual machine or container"),
       ],
     };
   }

@@ -104,7 +104,7 @@ export async function verifyBackups(
   const locks = await repository.objectLock?.check(signal, true).catch(warnIfLockUnknown);
   const [unlocked] = locks?.problems ?? [];
   if (unlocked !== undefined)
-    throw definiteError("OBJECT_LOCK_ENDING", 1, unlocked.cause, repository.location, unlocked.remedy);
+    throw definiteError("OBJECT_LOCK_ENDING", 1, unlocked.what, repository.location, unlocked.next);
   printLine(`${repository.location}: no errors found, ${options.read} of the data was read`);
   if (locks !== undefined) printLine(`deletion protection: ${locks.protection}`);
 }

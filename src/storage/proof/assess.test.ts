@@ -36,7 +36,7 @@ function problems(
 ) {
   const all = { records: [], schedules: subject === PLAN ? [] : [SCHEDULE], damaged: [], ...proofs };
   return assessProofs(subject, all, engine, new Date(now).getTime()).problems.map(
-    ({ code, severity }) => `${severity} ${code}`,
+    ({ code, severity = "failing" }) => `${severity} ${code}`,
   );
 }
 
@@ -196,11 +196,11 @@ test("the status names the retest, which may be at any site once the failed one 
     assessProofs({ ...PLAN, sites }, { records, schedules: [], damaged: [] }, null, Date.parse("2027-02-01"));
   const status = statusWith("paris", "dublin");
   assert.match(
-    status.problems[0]?.remedy ?? "",
+    status.problems[0]?.next ?? "",
     /lose-site -f PLAN --site paris --rate 20 --deadline 1000 --profiles virtual-ip,dns --before 5 --hold 30 --after 4'.*"recovery time" is at most 5/,
   );
   assert.equal(proofSamples(status).find(({ name }) => name === "outlast_proof_passed")?.value, false);
-  assert.doesNotMatch(statusWith("dublin").problems[0]?.remedy ?? "", /--site/);
+  assert.doesNotMatch(statusWith("dublin").problems[0]?.next ?? "", /--site/);
   assert.ok(
     isCleared(...records, exampleDrill("2027-01-03", "passed", { site: "dublin", sites: ["dublin"] })),
   );

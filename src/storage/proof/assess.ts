@@ -156,7 +156,7 @@ const unsentProblem = ({ path, record }: UnsentRecord, { location }: ProofSubjec
     `the record of the attempt at ${record.start} is only on this host, in ${path}`,
     `${writeRemedy(location)}; ${record.type === "restore-test" ? "the backup scheduler then" : "the next run"} delivers the record`,
   ),
-  location: labelOf(record),
+  where: labelOf(record),
 });
 
 /** `proofs` has the documents of `subject.name`. A plan is also judged by the rehearsals of its name. */
@@ -218,7 +218,7 @@ export function assessProofs(
     const found = needsRetest
       ? failureProblems(failures, isRetired, subject)
       : doubtsAbout(latest, expectation);
-    problems.push(...found.map((problem) => ({ ...problem, location: labelOf(latest) })));
+    problems.push(...found.map((problem) => ({ ...problem, where: labelOf(latest) })));
     const { id, type, scope, start, result } = latest;
     const ageOf = (record: ProofRecord) => Math.max(0, nowMs - Date.parse(record.start));
     const passed = attempts.findLast((record) => record.result.outcome === "passed");

@@ -47,6 +47,6 @@ export function failoverProblems(subject: ProofSubject, records: readonly ProofR
   const failovers = records.filter(({ type }) => type === "failover");
   return failovers.slice(Math.max(0, failovers.findLastIndex(isCompletedSwitchover))).flatMap((record) => {
     const problem = problemOf(record, subject);
-    return problem === null ? [] : { ...problem, location: describeTest(record) };
+    return problem === null ? [] : { ...problem, where: describeTest(record) };
   });
 }

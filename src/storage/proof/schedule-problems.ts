@@ -112,7 +112,7 @@ export const missingResultProblems = (
       return [];
     const cause = `it began at ${pending.start}, and has not stored a result`;
     const remedy = `${FIND_RECORD}; if it was killed, ${RETEST[pending.type]}`;
-    return { ...unverified("PROOF_MISSING", cause, remedy), location: describeTest(pending) };
+    return { ...unverified("PROOF_MISSING", cause, remedy), where: describeTest(pending) };
   });
 
 export function scheduleProblems(
@@ -122,7 +122,7 @@ export function scheduleProblems(
 ): Problem[] {
   const active = activeSchedules(schedules);
   const terms = Map.groupBy(scheduleTerms(schedules), ({ entry }) => testKey(entry));
-  const about = (test: TestIdentity, problem: Problem) => ({ ...problem, location: describeTest(test) });
+  const about = (test: TestIdentity, problem: Problem) => ({ ...problem, where: describeTest(test) });
   const unstored = subject.scheduled.filter(
     (test) =>
       canonicalJson(active.find((entry) => testKey(entry) === testKey(test))?.schedule) !==

@@ -1,6 +1,7 @@
 // The agent for the `distributed` strategy. It supervises the site's member and front-end, and reports whether the site
 // can commit. It needs no store, lease or fence, because the engine has its own replication protocol.
 import { join } from "node:path";
+import { siteProblemJson } from "../../core/api/site-problem.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 import type { AgentStatus } from "../../core/api/agent.ts";
 import { definiteError } from "../../core/outcome.ts";
@@ -168,7 +169,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
     member: memberStatusOf(member.status()),
     frontend: { pid: frontend.pid(), report: frontend.report() },
     clientPath: clientPath.status(),
-    problems: repairJob?.problems(),
+    problems: repairJob?.problems().map(siteProblemJson),
   });
   const probing = clientPath.run();
   const polling = (async () => {

@@ -21,7 +21,7 @@ test("every start of the member is followed by a repair, and is a problem until 
     waitUntilCaughtUp: async () => void steps.push("catch up"),
     async repair() {
       steps.push(`repair ${pid}`);
-      causes.push(...repairs.problems().map(({ cause }) => cause));
+      causes.push(...repairs.problems().map(({ what }) => what));
       if (pid === 2) pid = 3; // It crashes again, during the repair.
       return outcomes.shift() ?? assert.fail("a repair too many");
     },

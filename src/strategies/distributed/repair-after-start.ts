@@ -2,7 +2,7 @@
 //
 // A member stores a hint only after a peer has failed to acknowledge a write. If it stops before that, it keeps the write
 // and nothing ever sends it. A member that was cloned from one peer lacks the writes that only a third site has.
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, unverified } from "../../core/problem.ts";
 import type { Outcome } from "../../core/outcome.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { Log } from "../../platform/runtime/log.ts";
@@ -22,7 +22,7 @@ interface RepairOptions {
 }
 
 export interface RepairAfterStart {
-  problems(): SiteProblem[];
+  problems(): Problem[];
   run(signal: AbortSignal): Promise<void>;
 }
 
@@ -59,7 +59,7 @@ export function newRepairAfterStart({
       if (!isPending()) return [];
       const cause = `the replicas may differ, because they have not been repaired since this site's database started${lastError === null ? "" : `: ${lastError}`}`;
       const remedy = "bring all sites online; the agent repairs the replicas once this site has caught up";
-      return [{ ...warningProblem("REPAIR_PENDING", cause, remedy), unverified: true }];
+      return [unverified("REPAIR_PENDING", cause, remedy)];
     },
     async run(signal) {
       while (!signal.aborted) await (isPending() ? repairOnce(signal) : clock.sleep(POLL_MS, signal));

@@ -32,7 +32,8 @@ import {
   type PrimaryQuorum,
   type SiteRedundancy,
 } from "../../failover/status/fault-tolerance.ts";
-import { isBlocking, isUnverified, NOT_VERIFIED, siteProblemsOf } from "../../failover/status/readiness.ts";
+import { isFailing } from "../../core/problem.ts";
+import { isUnverified, NOT_VERIFIED, siteProblemsOf } from "../../failover/status/readiness.ts";
 import { agentStatusOf, siteReportOf, type SiteResponse } from "../../failover/status/site-response.ts";
 import { certaintyOf, type Certainty, type WorkloadPhase } from "../../failover/status/workload-status.ts";
 import { type FailoverFacts, rpoOfPrimary } from "./failover-rpo.ts";
@@ -305,7 +306,7 @@ function peerReady({
   }
   // A failover needs the other standbys too: to seal their WAL, and to acknowledge the new primary's commits.
   const failingSites = siteRedundancy.flatMap(({ site }) => {
-    const problem = site === primary ? undefined : siteProblemsOf(responses, site).find(isBlocking);
+    const problem = site === primary ? undefined : siteProblemsOf(responses, site).find(isFailing);
     return problem === undefined ? [] : [`${site} (${problem.code})`];
   });
   if (failingSites.length > 0)

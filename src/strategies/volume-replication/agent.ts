@@ -1,6 +1,6 @@
 // Adapts the failover agent to an engine on a replicated volume.
 import { join } from "node:path";
-import { blockingProblem, impairmentProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { failing, impairmentProblem, type Problem } from "../../core/problem.ts";
 import type { OutlastError } from "../../core/outcome.ts";
 import type { Plan, VolumeReplication } from "../../core/plan/plan.ts";
 import { programUserProblems } from "../../engines/program/program-user.ts";
@@ -14,11 +14,11 @@ import { openClaimsPolicy } from "./claims/policy.ts";
 import { trackPromotionFailures } from "./promotion-failures.ts";
 
 /** Only the primary has the volume mounted, so only it can find any. */
-async function externalDataProblems({ engine, dataDirectory }: SiteAgentOptions): Promise<SiteProblem[]> {
+async function externalDataProblems({ engine, dataDirectory }: SiteAgentOptions): Promise<Problem[]> {
   const locations = (await engine.externalLocations?.(join(dataDirectory, "member"))) ?? [];
   if (locations.length === 0) return [];
   return [
-    blockingProblem(
+    failing(
       "DATA_OUTSIDE_VOLUME",
       `the database keeps data outside its data directory, where a failover would lose it: ${locations.join(", ")}`,
       "move those tables to the default location, and drop the tablespace",

@@ -1,6 +1,6 @@
 // Notices a promotion that keeps failing. The site then reports itself as impaired and stops renewing that epoch's
 // lease, so that another site restarts the failover.
-import { impairmentProblem } from "../../core/failover/site-problem.ts";
+import { impairmentProblem } from "../../core/problem.ts";
 import type { Outcome } from "../../core/outcome.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { PromotionFailures } from "../../failover/agent/loop/policy.ts";

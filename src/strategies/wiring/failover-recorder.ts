@@ -1,5 +1,6 @@
 // Makes an agent store the proof records of failovers. A separate process writes them, so that a file system that hangs during the
 // disaster cannot block the agent. Every site does this, and each record has the same name whoever writes it.
+import { warning } from "../../core/problem.ts";
 import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { ProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
@@ -44,10 +45,7 @@ export function startFailoverRecorder({
     const cause = `a failover is missing from the proof records: ${reason}`;
     const remedy =
       "let the agent's user or S3 credentials read and write spec.proof.records; the agent tries again every minute";
-    problems.report(
-      "proof records",
-      reason === null ? [] : [{ code: "RECORD_NOT_STORED", severity: "warning", cause, remedy }],
-    );
+    problems.report("proof records", reason === null ? [] : [warning("RECORD_NOT_STORED", cause, remedy)]);
     if (reason === null) recorded = failovers;
     return reason === null ? POLL_MS : RETRY_MS;
   }

@@ -1,7 +1,7 @@
 // Decides whether a site's ledger database has passwords. That is fixed when the site's data is created, because its
 // accounts are: a later plan can neither lock the site out of its data nor open it.
 import { join } from "node:path";
-import { type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../core/problem.ts";
 import { type Plan, supportsLedgerPassword } from "../../core/plan/plan.ts";
 import {
   listDirectory,
@@ -25,11 +25,11 @@ export async function withSiteLedgerPassword(plan: Plan, dataDirectory: string):
 }
 
 /** `atSite` is the result of `withSiteLedgerPassword`. A workload without TLS has that gap reported instead. */
-export const ledgerPasswordProblems = (planned: Plan, atSite: Plan, hasTls: boolean): SiteProblem[] =>
+export const ledgerPasswordProblems = (planned: Plan, atSite: Plan, hasTls: boolean): Problem[] =>
   atSite.workload.ledgerPassword === "none" &&
   (planned.workload.ledgerPassword ?? (hasTls ? "required" : "none")) === "required"
     ? [
-        warningProblem(
+        warning(
           "LEDGER_WITHOUT_PASSWORD",
           "the sample ledger's database was created without passwords, so any local account is its superuser and its replication is not encrypted",
           "run 'outlast uninstall --with-data' at every site and install it again, or accept this with spec.workload.ledgerPassword: none",

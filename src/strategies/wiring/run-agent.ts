@@ -1,6 +1,7 @@
 // Runs one site's agent until it is stopped: provisions the engine, and starts the agent of the plan's strategy.
 import { flushCompileCache } from "node:module";
 import { join, resolve } from "node:path";
+import { CLOCK_SKEW_MS } from "../../core/clock-skew.ts";
 import { startHealthEndpoints } from "../../failover/agent/health/health-endpoints.ts";
 import { startRoleChangeHook } from "../../failover/agent/hooks/role-change-hook.ts";
 import type { FailoverAgent } from "../../failover/agent/failover-agent.ts";
@@ -31,7 +32,7 @@ import { checkExistingData, holdsMember } from "./check-existing-data.ts";
 import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-agent.ts";
 import { createPlanEngine } from "./engine-drivers.ts";
 import { strategyOf } from "../table.ts";
-import type { SiteProblem } from "../../core/failover/site-problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import { findRunningSites } from "../../failover/client/find-running-sites.ts";
 import { missingJoinToken } from "../../platform/certificates/token-directory.ts";
 import { fetchFailoverHistory } from "../../failover/client/history.ts";
@@ -54,11 +55,8 @@ export interface AgentSettings extends CertificatesOption {
 /** A plan with resolved addresses, and a watcher that reports later changes to its host names. */
 interface WatchedPlan {
   readonly plan: Plan;
-  watch(report: (problems: readonly SiteProblem[]) => void): Promise<AsyncDisposable>;
+  watch(report: (problems: readonly Problem[]) => void): Promise<AsyncDisposable>;
 }
-
-/** One minute, an error that goes unnoticed on a clock set by hand. */
-const CLOCK_SKEW_MS = 60_000;
 
 /** Runs the agent, and restarts it whenever it has to switch to a new consensus store. Throws OutlastError. */
 export async function runSiteAgent(

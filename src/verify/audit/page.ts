@@ -1,4 +1,5 @@
 // Renders an audit report as a self-contained HTML page without scripts. Nothing is folded away, so that it prints whole. Pure.
+import { capitalise } from "../evidence/text/headline.ts";
 import {
   describeTest,
   isUntested,
@@ -93,7 +94,6 @@ const label = ([text, tone]: Label): Html =>
   html`<div class="${tone === "" ? "" : `${tone}-text`}">${text}</div>`;
 const minor = (text: string | null): Html | null =>
   text === null ? null : html`<div class="minor">${text}</div>`;
-const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 function time({ metadata }: AuditReport, at: string): Html {
   const day = at.slice(0, 10);
@@ -181,9 +181,9 @@ function testSection(report: AuditReport, test: AuditedTest): Html {
     .map(({ row }) => row);
   const schedules = test.schedules.map(
     ({ from, until, schedule }) =>
-      html`<p class="note">${test.schedules.length === 1 ? capitalised(describeSchedule(schedule)) : `From ${formatMinute(from)} to ${formatMinute(until)}: ${describeSchedule(schedule)}`}.</p>`,
+      html`<p class="note">${test.schedules.length === 1 ? capitalise(describeSchedule(schedule)) : `From ${formatMinute(from)} to ${formatMinute(until)}: ${describeSchedule(schedule)}`}.</p>`,
   );
-  const title = capitalised(describeTest(test));
+  const title = capitalise(describeTest(test));
   return htmlSection(
     title,
     null,
@@ -211,7 +211,7 @@ function retestCell(
 function failuresSection(report: AuditReport): Html {
   const rows = report.failures.map((failure) => {
     const record = recordOf(report, failure.record);
-    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${minor(failure.record)}</td>${retestCell(report, failure)}`;
+    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalise(describeTest(record))}</b></div>${reasons(record)}${minor(failure.record)}</td>${retestCell(report, failure)}`;
   });
   return htmlSection(
     "Failures and retests",
@@ -225,7 +225,7 @@ function failuresSection(report: AuditReport): Html {
 function incidentsSection(report: AuditReport): Html {
   const rows = report.incidents.map((file) => {
     const record = recordOf(report, file);
-    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalised(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.result.rtoMs === null ? minor("The clients' downtime was not measured.") : null}${provenance(record, file)}</td>`;
+    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalise(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.result.rtoMs === null ? minor("The clients' downtime was not measured.") : null}${provenance(record, file)}</td>`;
   });
   return htmlSection(
     "Real incidents",

@@ -62,8 +62,8 @@ export function staleBackupProblems(
   return sources
     .filter(({ isRestored }) => isRestored)
     .flatMap(({ name: location, dataTime }) => {
-      if (dataTime === null) return [{ ...DUMP_AGE_UNKNOWN, location }];
+      if (dataTime === null) return [{ ...DUMP_AGE_UNKNOWN, where: location }];
       const ageMs = startMs - Date.parse(dataTime);
-      return ageMs > limitMs ? [{ ...staleProblem(ageMs, limitMs), location }] : [];
+      return ageMs > limitMs ? [{ ...staleProblem(ageMs, limitMs), where: location }] : [];
     });
 }

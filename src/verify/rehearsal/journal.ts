@@ -76,7 +76,7 @@ export function newJournal(
         journal.isUntested ||= isOfHost(problem);
         journal.problems.push({
           ...problem,
-          location,
+          where: location,
           ...(isOfHost(problem) ? { severity: "unknown" } : {}),
         });
       }

@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import type { BackupIdentity } from "../../core/api/proof-record.ts";
 import type { BackupRecord } from "../../core/backup.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import { type Problem, problemFromFailure } from "../../core/problem.ts";
+import type { Problem } from "../../core/problem.ts";
 import { newBackupId } from "../../engines/backup/backup-id.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
@@ -184,9 +184,9 @@ function withoutSecrets(observed: Observations, mask: (text: string) => string):
     checks: observed.checks.map((check) => ({ ...check, reason: check.reason && mask(check.reason) })),
     problems: observed.problems.map((each) => ({
       ...each,
-      cause: mask(each.cause),
-      remedy: mask(each.remedy),
-      location: each.location && mask(each.location),
+      what: mask(each.what),
+      next: mask(each.next),
+      where: each.where && mask(each.where),
     })),
   };
 }
@@ -242,7 +242,7 @@ async function run(
     if (cause.exitCode === 2 || cause.failure.code === "ISOLATION_FAILED") throw cause;
     const { failure } = cause;
     const isOfHost = isCausedByHost(failure, steps === null ? "find" : "recover");
-    journal.addProblems([problemFromFailure("failing", failure)], failure.where, () => isOfHost);
+    journal.addProblems([failure], failure.where, () => isOfHost);
   }
 
   async function recover(): Promise<void> {

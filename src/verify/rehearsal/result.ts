@@ -160,7 +160,7 @@ export const failedCheckProblems = (checks: readonly CheckResult[]): Problem[] =
         reason ?? "",
         "if the check is correct, find out what the backup or the recovery plan lacks",
       ),
-      location: name,
+      where: name,
     }));
 
 export function concludeRehearsal(

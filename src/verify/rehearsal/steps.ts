@@ -1,6 +1,7 @@
 // The steps of a rehearsal in its environment: restore, start, check. Each records what it observes, and throws if the next cannot run.
+import { CLOCK_SKEW_MS } from "../../core/clock-skew.ts";
 import { definiteError, OutlastError, usageError } from "../../core/outcome.ts";
-import { failing } from "../../core/problem.ts";
+import { failing, isFailing } from "../../core/problem.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
@@ -34,8 +35,6 @@ const CRASH_WATCH_MS = 3_000;
 /** The errors of a restore that include the server's message about a statement. */
 const QUOTES_ROWS: readonly string[] = ["BACKUP_NOT_LOADED", "LOG_NOT_REPLAYED"];
 const OUTPUT_MAX = 1_000;
-/** How far a database's clock may be ahead of this host's. */
-const CLOCK_SKEW_MS = 60_000;
 
 const ACTIVITIES = {
   fetch: "restoring",
@@ -266,7 +265,7 @@ async function verifyCopy(source: ResolvedSource, context: StepContext): Promise
 export async function startCopies(context: StepContext): Promise<boolean> {
   const { sources, journal } = context;
   for (const source of sources) await restoreSource(source, context);
-  if (journal.isUntested || journal.problems.some(({ severity }) => severity === "failing")) return false;
+  if (journal.isUntested || journal.problems.some(isFailing)) return false;
   for (const source of sources) await startDatabase(source, context);
   // This comes before the application, which could add rows or files to an empty backup.
   for (const source of sources) await verifyCopy(source, context);
@@ -292,9 +291,9 @@ export async function startApplication(context: StepContext): Promise<void> {
 /** Returns what has failed so far, as errors, for a caller that cannot go on after a failure. */
 export const failuresOf = ({ problems, checks }: Journal): OutlastError[] =>
   [...problems, ...failedCheckProblems(checks)]
-    .filter((problem) => problem.severity === "failing" || isHostProblem(problem))
-    .map(({ code, severity, cause, location, remedy }) =>
-      definiteError(code, severity === "failing" ? 1 : 3, cause, location ?? "the backup", remedy),
+    .filter((problem) => isFailing(problem) || isHostProblem(problem))
+    .map(({ code, severity = "failing", what, where, next }) =>
+      definiteError(code, severity === "failing" ? 1 : 3, what, where ?? "the backup", next),
     );
 
 /** A process that was ready once may have died since, whether or not a check noticed. */
@@ -304,7 +303,7 @@ export async function recordAftermath({ environment, journal, showOutput }: Step
     showOutput(`the log of ${name}`, await environment.request("logTail", { name }));
     journal.problems.push({
       ...failing("SERVICE_NOT_READY", "it exited after it had become ready", "read its log"),
-      location: name,
+      where: name,
     });
   }
 }

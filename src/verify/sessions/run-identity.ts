@@ -9,14 +9,14 @@ export const newRunName = (clock: Clock): string =>
   `${Math.floor(Date.parse(clock.wall()) / 1000).toString(36)}${newId().replaceAll("-", "").slice(0, 6)}`;
 
 const EARLIEST_RUN_MS = Date.parse("2025-01-01T00:00:00Z");
-const CLOCK_SKEW_MS = 86_400_000;
+const RUN_AHEAD_MAX_MS = 86_400_000;
 
 /** Decodes the start time from a run's name. Returns null if `newRunName` cannot have generated the name. */
 export function runStartTime(name: string, clock: Pick<Clock, "wall">): string | null {
   const seconds = /^([a-z0-9]{6,7})[0-9a-f]{6}$/.exec(name)?.[1];
   if (seconds === undefined) return null;
   const startMs = Number.parseInt(seconds, 36) * 1_000;
-  if (startMs < EARLIEST_RUN_MS || startMs > Date.parse(clock.wall()) + CLOCK_SKEW_MS) return null;
+  if (startMs < EARLIEST_RUN_MS || startMs > Date.parse(clock.wall()) + RUN_AHEAD_MAX_MS) return null;
   return new Date(startMs).toISOString().replace(/\.000Z$/, "Z");
 }
 

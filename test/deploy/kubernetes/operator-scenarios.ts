@@ -48,6 +48,7 @@ export function startOperator(
     readonly version?: string;
     readonly sendOffer?: SendOffer;
     readonly allow?: OperatorOptions["allow"];
+    readonly queryLosses?: OperatorOptions["queryLosses"];
     readonly queryAgents?: OperatorOptions["queryAgents"];
     readonly askTunnel?: OperatorOptions["queryTunnel"];
     readonly askBackups?: OperatorOptions["queryBackups"];
@@ -86,10 +87,11 @@ export function startOperator(
       probeHalfOpen: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
       probePort: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
       queryAgents: more.queryAgents ?? (async () => answers),
+      queryLosses: more.queryLosses ?? (async () => []),
       queryClocks: more.askClocks ?? (async () => "no agent runs in this test"),
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       queryBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
-      queryBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),
+      queryBalancers: more.askBalancers ?? (async () => []),
       queryBalancerOnly: more.queryBalancerOnly ?? (async () => "no DNS server runs in this test"),
       sendOffer: more.sendOffer ?? (async () => null),
       queryProbes: fetchApplicationProbes,

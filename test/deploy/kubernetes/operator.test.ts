@@ -97,9 +97,9 @@ test("a plan is not ready while its DNS servers report a problem, even without D
   const admin = kubernetesClient(server.connection);
   t.after(() => admin.close());
   await addNode(admin, "node-1", "192.0.2.10");
-  const problems = [{ location: "paris", code: "NO_ROUTE", definite: true, cause: "", remedy: "" } as const];
+  const problems = [{ code: "NO_ROUTE", what: "", where: "paris", next: "" } as const];
   await using _operator = startOperator(server.connection, {
-    askBalancers: async () => ({ problems, warnings: [] }),
+    askBalancers: async () => problems,
   });
   await applyObject(admin, planResourceNamed("ledger"));
   const { message } = await waitForCondition(admin, "ledger", "Ready", "NotAsPromised");

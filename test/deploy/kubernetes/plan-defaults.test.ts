@@ -8,7 +8,7 @@ import { type AddressInfo, connect } from "node:net";
 import { test } from "node:test";
 import { parse } from "yaml";
 import type { AgentStatus } from "../../../src/core/api/agent.ts";
-import { blockingProblem } from "../../../src/core/failover/site-problem.ts";
+import { failing } from "../../../src/core/problem.ts";
 import {
   kubernetesClient,
   type ResourceKind,
@@ -217,7 +217,7 @@ test("the operator reaches the sites with a certificate from the token, and neve
           ),
         )
         .then(({ status }) => `HTTP ${status}`, String);
-      return { problems: [], warnings: [] };
+      return [];
     },
   });
   await cluster.applyPlan(BACKED_UP);
@@ -364,14 +364,15 @@ test("the operator speaks clear text to a workload of 0.1.0 until its agents acc
 
 test("a data loss keeps the plan from being ready until it has been reviewed, but holds up no drain", async () => {
   await using cluster = await startCluster();
-  await using operator = cluster.start();
-  const loss = blockingProblem("DATA_LOSS_UNREVIEWED", "epoch 7 lost 3 transactions", "");
-  operator.answers(responsesWith((site) => ({ unreviewedLosses: site === "paris" ? [loss] : [] })));
+  const loss = failing("DATA_LOSS_UNREVIEWED", "epoch 7 lost 3 transactions", "");
+  let losses = [{ ...loss, where: "paris" }];
+  await using operator = cluster.start({ queryLosses: async () => losses });
+  operator.answers(responsesWith(() => ({})));
   await cluster.applyPlan({ ...BACKED_UP, certificates: "none" });
   const { status, message } = await waitForCondition(cluster.admin, "ledger", "Ready", "DataLossUnreviewed");
   assert.equal(status, "False");
   assert.match(message, /lost 3 transactions.*kubectl outlast review ledger --reason/);
   await waitForCondition(cluster.admin, "ledger", "Evictable", "Spare");
-  operator.answers(responsesWith(() => ({})));
+  losses = [];
   await waitForCondition(cluster.admin, "ledger", "Ready", "NoPodYet");
 });

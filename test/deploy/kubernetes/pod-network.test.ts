@@ -125,7 +125,8 @@ function newCluster() {
         EXAMPLE_SITES.map((site) =>
           settings.silent.includes(site) ? silentResponse(site) : siteResponse(site),
         ),
-      queryBalancers: async () => ({ problems: [], warnings: [] }),
+      queryLosses: async () => [],
+      queryBalancers: async () => [],
       queryTunnel: async () => ({ problem: null, links }) as unknown as TunnelStatus,
     }) as unknown as ReconcileContext;
   put({

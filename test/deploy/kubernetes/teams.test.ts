@@ -129,7 +129,7 @@ test("the operator presents a certificate only for a plan that was granted one, 
       allow: ["load-balancer"],
       async askBalancers() {
         queries += 1;
-        return { problems: [], warnings: [] };
+        return [];
       },
     });
   {

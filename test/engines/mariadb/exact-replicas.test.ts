@@ -73,7 +73,7 @@ describe("exact MariaDB replicas", () => {
       cluster.until(`the problems match ${pattern}`, WITHIN_MS, async () => {
         const { problems = [] } = await waitUntilResponding(replica);
         const impairments = problems.filter(({ promotion }) => promotion === "last-resort");
-        return pattern.test(impairments.map(({ cause }) => cause).join()) ? true : null;
+        return pattern.test(impairments.map(({ what }) => what).join()) ? true : null;
       });
     await crashReplica(async () => {
       await writeFile(fileOf(replica, "parts/hashed.par"), "");

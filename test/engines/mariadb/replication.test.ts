@@ -130,7 +130,7 @@ describe("a MariaDB primary with one standby", () => {
     await sealed(async () => {
       await using fresh = engine.client(primary.spec);
       const outcome = await fresh.write("bounded", "1", within(700));
-      assert.ok(outcome.kind === "unknown" && outcome.failure.code === "NO_ANSWER_IN_TIME");
+      assert.ok(outcome.kind === "unknown" && outcome.failure.code === "DEADLINE");
     });
     await sql("SET GLOBAL max_statement_time = 0");
     await seen((value) => alarms(value).length === 0);

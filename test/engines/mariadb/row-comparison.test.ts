@@ -36,9 +36,9 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
   const reported = (tables: readonly string[], allowed = tables) =>
     cluster.until(`the replica reports [${tables.join()}]`, WITHIN_MS, async () => {
       const { problems = [] } = await waitUntilResponding(replica);
-      for (const { code, promotion, cause } of problems)
-        assert.deepEqual([code, promotion], ["REPLICA_DIVERGED", "last-resort"], cause);
-      const named = problems.flatMap(({ cause }) => cause.match(/(?<=shop\.)\w+/g) ?? []);
+      for (const { code, promotion, what } of problems)
+        assert.deepEqual([code, promotion], ["REPLICA_DIVERGED", "last-resort"], what);
+      const named = problems.flatMap(({ what }) => what.match(/(?<=shop\.)\w+/g) ?? []);
       assert.deepEqual(
         named.filter((name) => !allowed.includes(name)),
         [],
@@ -97,7 +97,7 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
     await cluster.until("the last difference has been recorded", 10_000, async () => {
       await using restarted = startRowComparison(replica.spec, systemClock);
       const [problem] = await restarted.problems(null);
-      return /shop\.keyless.*shop\.large.*shop\.versioned/.exec(problem?.cause ?? "");
+      return /shop\.keyless.*shop\.large.*shop\.versioned/.exec(problem?.what ?? "");
     });
     assert.equal(await engine.hasOtherRows?.(memberDirectory), true);
 
@@ -119,7 +119,7 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
     // The comparison pauses between its queries, which is when a forgotten difference would show.
     const causes: string[] = [];
     const sleep = async (_ms: number, signal?: AbortSignal) => {
-      causes.push((await restarted.problems(source))[0]?.cause ?? "none");
+      causes.push((await restarted.problems(source))[0]?.what ?? "none");
       if (causes.length >= 3) await systemClock.sleep(WITHIN_MS, signal);
     };
     await using restarted = startRowComparison(replica.spec, { ...systemClock, sleep });
@@ -137,7 +137,7 @@ describe("comparing a MariaDB replica's rows with the primary's", () => {
     const file = join(memberDirectory, "data", "outlast.different");
     await writeFile(file, "[{");
     await using restarted = startRowComparison(replica.spec, systemClock);
-    assert.match((await restarted.problems(null))[0]?.cause ?? "", /outlast\.different: it is damaged/);
+    assert.match((await restarted.problems(null))[0]?.what ?? "", /outlast\.different: it is damaged/);
     assert.equal(await engine.hasOtherRows?.(memberDirectory), true);
     await rm(file);
     assert.deepEqual(await restarted.problems(null), []);

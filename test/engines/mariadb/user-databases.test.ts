@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { createConnection, type Connection, type RowDataPacket } from "mysql2/promise";
+import { isFailing } from "../../../src/core/problem.ts";
 import { issueCa, issueCertificate } from "../../../src/platform/certificates/issue.ts";
 import { mariadbPasswordFile } from "../../../src/engines/mariadb/connection/credentials.ts";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
@@ -297,7 +298,7 @@ describe("user databases in MariaDB", () => {
     until(`${count} tables are reported`, 60_000, async () => {
       await second.perform({ kind: "keep" });
       const { problems = [] } = await waitUntilResponding(second);
-      const found = problems.filter(({ severity }) => severity === "blocking").map(({ cause }) => cause);
+      const found = problems.filter(isFailing).map(({ what }) => what);
       return found.length === count ? found.join("\n") : null;
     });
 
@@ -356,7 +357,7 @@ describe("user databases in MariaDB", () => {
   const divergence = async (): Promise<string> => {
     const { problems = [] } = await waitUntilResponding(first);
     const found = problems.find(({ code }) => code === "REPLICA_DIVERGED");
-    return found?.promotion === "never" ? found.cause : "";
+    return found?.promotion === "never" ? found.what : "";
   };
   const restartFirst = async () => {
     await first.stop();

@@ -59,7 +59,7 @@ async function problems(): Promise<string> {
     checks.examine("process", within(10_000)),
   );
   return found
-    .map(({ promotion, severity, cause, remedy }) => `${promotion ?? severity}: ${cause}; ${remedy}`)
+    .map(({ promotion, severity = "failing", what, next }) => `${promotion ?? severity}: ${what}; ${next}`)
     .join("\n");
 }
 
@@ -148,7 +148,7 @@ test("a missing library of an extension, a role or a database impairs the site",
     assert.match(found, /^last-resort: role audited cannot connect .*could not access file "role_library"/m);
   }));
 
-test("another collation version is a warning that names exactly the indexes that sort by it", () =>
+test("another collation version makes the health unknown, and the problem names exactly the indexes that sort by it", () =>
   withShop(async () => {
     await sql(
       "shop",
@@ -160,7 +160,7 @@ test("another collation version is a warning that names exactly the indexes that
     );
     assert.match(
       await problems(),
-      /^warning: .* sorted with 1\.0; .* rebuilt: public\.by_login, public\.people_name_key; run REINDEX .* ALTER COLLATION public\.german REFRESH VERSION/,
+      /^unknown: .* sorted with 1\.0; .* rebuilt: public\.by_login, public\.people_name_key; run REINDEX .* ALTER COLLATION public\.german REFRESH VERSION/,
     );
     await sql("shop", "REINDEX TABLE people", "ALTER COLLATION german REFRESH VERSION");
     assert.equal(await problems(), "");

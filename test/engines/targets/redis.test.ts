@@ -192,7 +192,7 @@ test("TLS: an unknown CA is refused with a remedy, and accepted once it is speci
   await using known = await open(`${url}?ssl_ca_certs=${files.cert}`);
   expectValue(await known.inspect(soon()));
   await using plain = await open(server.url(server.host, server.port).replace("redis:", "rediss:"));
-  assert.match(JSON.stringify(await plain.inspect(soon(500))), /NO_TLS_THERE.*redis:\/\//);
+  assert.match(JSON.stringify(await plain.inspect(soon(500))), /NO_TLS.*redis:\/\//);
   await using bare = await open(server.url(server.host, 6390));
   assert.match(JSON.stringify(await bare.inspect(soon(500))), /rediss:\/\//);
 });

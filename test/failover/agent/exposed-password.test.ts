@@ -27,7 +27,7 @@ test("a password that the change to TLS left in the store makes the health unkno
     true,
   );
   const found = async () =>
-    (await check(new AbortController().signal)).map(({ code, unverified }) => [code, unverified]);
+    (await check(new AbortController().signal)).map(({ code, severity }) => [code, severity]);
   const token = parseJoinToken(newJoinToken("shop"), "shop", "the test");
   assert.ok(token.kind === "site");
 
@@ -37,9 +37,9 @@ test("a password that the change to TLS left in the store makes the health unkno
   setTlsStage("require");
   assert.deepEqual(await found(), [], "'outlast secure' has yet to replace it");
   setTlsStage("secured");
-  assert.deepEqual(await found(), [["PASSWORD_EXPOSED", true]]);
+  assert.deepEqual(await found(), [["PASSWORD_EXPOSED", "unknown"]]);
   value = null;
-  assert.deepEqual(await found(), [["PASSWORD_EXPOSED", true]]);
+  assert.deepEqual(await found(), [["PASSWORD_EXPOSED", "unknown"]]);
   value = "nonce:fingerprint:random";
   assert.deepEqual(await found(), []);
 });

@@ -3,7 +3,7 @@
 //   1. The cluster becomes healthy, by itself or by the remedy that status prints.
 //   2. Every acknowledged write is present, unless its loss was announced.
 //   3. Every site holds the same data and metadata as the model.
-import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
+import type { WorkloadStatusJson } from "../../../src/failover/client/status-view.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import type { RigSiteName } from "../../support/rig/sites.ts";
 import { lineDifferences, type SiteData, writeLines, writeViolations } from "./oracle.ts";
@@ -17,7 +17,7 @@ const PATIENCE_MS = 20_000;
 /** How long standbys may differ, or writes may fail, while status is healthy. */
 const CONVERGES_WITHIN_MS = 30_000;
 
-const describeStatus = (status: WorkloadStatus): string =>
+const describeStatus = (status: WorkloadStatusJson): string =>
   [
     `${status.phase}, primary ${status.primary}, epoch ${status.epoch}`,
     ...status.conditions
@@ -26,11 +26,11 @@ const describeStatus = (status: WorkloadStatus): string =>
     ...findingsOf(status),
   ].join("\n    ");
 
-export const isHealthy = (status: WorkloadStatus): boolean =>
+export const isHealthy = (status: WorkloadStatusJson): boolean =>
   status.asPromised === true && status.running === null && status.operations.length === 0;
 
 /** Notes whether status names the step's hazard, which may announce a loss. */
-export function noteHazard(world: World, status: WorkloadStatus): void {
+export function noteHazard(world: World, status: WorkloadStatusJson): void {
   const { hazard } = world;
   const line = [...findingsOf(status), status.rpo.basis].find((each) => hazard?.named.test(each));
   if (hazard === null || hazard.isNamed || line === undefined) return;
@@ -44,7 +44,7 @@ export async function removeHazard(world: World, primary: RigSiteName): Promise<
 }
 
 /** Returns the operator, who is shown each unhealthy status and follows the advice that has lasted. */
-function patientOperator(world: World): (status: WorkloadStatus) => Promise<void> {
+function patientOperator(world: World): (status: WorkloadStatusJson) => Promise<void> {
   let advisedSinceMs = new Map<string, number>();
   return async (status) => {
     if (world.hazard?.isNamed === true && status.phase === "serving")

@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Plan } from "../../../src/core/plan/plan.ts";
-import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
+import type { WorkloadStatusJson } from "../../../src/failover/client/status-view.ts";
 import { writeFileAtomic } from "../../../src/platform/runtime/files/files.ts";
 import { type CommandResult, runCommand } from "../../../src/platform/runtime/process.ts";
 import { newId } from "../../../src/platform/runtime/random.ts";
@@ -30,7 +30,7 @@ export interface Cluster {
   setClockOffset(site: RigSiteName, offsetMs: number): Promise<void>;
   /** Throws if the command does not end. */
   outlast(...args: readonly string[]): Promise<CommandResult>;
-  status(): Promise<WorkloadStatus>;
+  status(): Promise<WorkloadStatusJson>;
 }
 
 const COMMAND_MAX_MS = 240_000;
@@ -104,7 +104,7 @@ export async function startCluster(
     async status() {
       const { code, stdout, stderr } = await outlast("status", "--output", "json", "--timeout", "3000");
       if (stdout === "") throw new Error(`status printed nothing and exited with ${code}: ${stderr}`);
-      return (JSON.parse(stdout) as { status: WorkloadStatus }).status;
+      return (JSON.parse(stdout) as { status: WorkloadStatusJson }).status;
     },
   };
 }

@@ -1,8 +1,8 @@
 // Reads `outlast status` as an operator does: finds what it reports, and the commands that it advises. Pure.
-import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
+import type { WorkloadStatusJson } from "../../../src/failover/client/status-view.ts";
 
-export type StatusAdvice = Pick<WorkloadStatus, "next" | "failoverLoss"> & {
-  readonly sites: readonly Pick<WorkloadStatus["sites"][number], "site" | "remark" | "problems">[];
+export type StatusAdvice = Pick<WorkloadStatusJson, "next" | "failoverLoss"> & {
+  readonly sites: readonly Pick<WorkloadStatusJson["sites"][number], "site" | "remark" | "problems">[];
 };
 
 /** The problems, remarks and advice of all sites, one per line. */

@@ -3,14 +3,19 @@
 // test/network/east-west/plan-status.test.ts covers the tunnel.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { siteProblemJson } from "../../../src/core/api/site-problem.ts";
 import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
 import { ERROR_CATALOGUE } from "../../../src/core/errors/catalogue.ts";
 import { externalCode } from "../../../src/core/outcome.ts";
 import {
-  PROBLEM_SEVERITIES,
+  isFailing,
   type Problem,
-  problemSamples,
+  PROBLEM_SEVERITIES,
   type ProblemJson,
+  problemSamples,
+  type ProblemSeverity,
+  severityField,
+  severityOf,
 } from "../../../src/core/problem.ts";
 import { buildPlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
 import { reportProblemSamples, statusExitCode } from "../../../src/failover/client/status-report.ts";
@@ -57,10 +62,10 @@ const BADGES = { failing: "✕ Failing", unknown: "? Unknown", warning: "! Warni
 const PROBLEMS = [...ERROR_CATALOGUE.keys()].flatMap((code) =>
   PROBLEM_SEVERITIES.map((severity) => ({
     code: externalCode(code),
-    severity,
-    location: "london",
-    cause: "a cause",
-    remedy: "a remedy",
+    what: "a cause",
+    where: "london",
+    next: "a remedy",
+    ...severityField(severity),
   })),
 );
 
@@ -83,9 +88,10 @@ function outputsOf(status: WorkloadStatus, ofBackups: readonly Problem[]) {
 }
 
 function assertArrives(
-  { code, severity }: Pick<Problem, "code" | "severity">,
+  { code, ...problem }: { readonly code: string; readonly severity?: ProblemSeverity | undefined },
   outputs: Omit<ReturnType<typeof outputsOf>, "changeKey">,
 ) {
+  const severity = severityOf(problem);
   const { text, document, exitCode, metrics, page } = outputs;
   const { problems } = (document as { status: { problems: ProblemJson[] } }).status;
   const arrived = {
@@ -95,7 +101,7 @@ function assertArrives(
     releasedKeys: problems.every(
       (each) => Object.keys(each).slice(0, 5).join() === "code,severity,place,cause,remedy",
     ),
-    noInternalKey: !JSON.stringify(document).includes('"location"'),
+    noInternalKey: !/"(location|what|where)"|"next":"/.test(JSON.stringify(document)),
     exitCode: exitCode === EXIT_CODES[severity],
     metrics: metrics.includes(`code="${code}",severity="${severity}"`),
     page: page.includes(`(${code})`) && page.includes(`>${BADGES[severity]}</span>`),
@@ -129,11 +135,8 @@ test("a healthy workload has no problem in any output", () => {
 
 test("every problem of a site arrives at every output, and at the condition Ready", () => {
   for (const problem of PROBLEMS) {
-    const { severity, code } = problem;
-    const status = withExternalProblems(HEALTHY, {
-      problems: severity === "warning" ? [] : [{ ...problem, definite: severity === "failing" }],
-      warnings: severity === "warning" ? [problem] : [],
-    });
+    const [code, severity] = [problem.code, severityOf(problem)];
+    const status = withExternalProblems(HEALTHY, [problem]);
     assertArrives(problem, outputsOf(status, []));
     const ready = readyOf(status);
     assert.equal(ready?.status, CONDITIONS[severity]);
@@ -148,15 +151,15 @@ test("every problem of the backups arrives at every output", () => {
     const BackedUp = backupCheck({ plan: examplePostgresPlan() }).condition(outputs.exitCode, outputs.text);
     const ofExporter = conditionFromMetrics(`outlast_backups 1\n${outputs.metrics}`, "outlast-ledger-0");
     for (const each of [BackedUp, ofExporter])
-      assert.equal(readyOf(HEALTHY, { BackedUp: each })?.status, CONDITIONS[problem.severity]);
+      assert.equal(readyOf(HEALTHY, { BackedUp: each })?.status, CONDITIONS[severityOf(problem)]);
   }
 });
 
 test("every problem of a balancer arrives at every output", () => {
   const plan = examplePostgresPlan();
   for (const problem of PROBLEMS.filter(({ severity }) => severity !== "warning")) {
-    const definite = problem.severity === "failing";
-    const status = assessBalancers(plan, [], [{ ...problem, definite }]);
+    const definite = isFailing(problem);
+    const status = assessBalancers(plan, [], [problem]);
     const found = { code: problem.code, what: "", where: "", next: "", definite };
     const own = balancerStatusSchema.parse({
       place: "london",
@@ -236,25 +239,19 @@ test("a pending repair makes the health unknown", () => {
 });
 
 test("a broken tunnel is shown although no agent answers, and keeps a plan from being ready", () => {
-  const problem = {
-    location: "paris",
-    code: "TUNNEL_RETIRED",
-    definite: true,
-    cause: "",
-    remedy: "",
-  } as const;
+  const problem = { code: "TUNNEL_RETIRED", what: "", where: "paris", next: "" } as const;
   const silent = aggregateStatus(examplePostgresPlan(), [], { wall: at });
-  const status = withExternalProblems(silent, { problems: [problem], warnings: [] });
-  assertArrives({ ...problem, severity: "failing" }, outputsOf(status, []));
+  const status = withExternalProblems(silent, [problem]);
+  assertArrives({ ...problem, severity: undefined }, outputsOf(status, []));
   const Connected = { status: "False", reason: "LinkDegraded", message: "" } as const;
   assert.equal(readyOf(HEALTHY, { Connected })?.status, "False");
 });
 
 test("every problem that an agent finds arrives at its own metrics", () => {
   const report = { site: "london", ableToCommit: false, because: "", epoch: 7, evidenceAgeMs: 0 };
-  for (const problem of PROBLEMS.filter(({ severity }) => severity === "failing")) {
+  for (const problem of PROBLEMS.filter(isFailing)) {
     const { status } = siteResponse("london", {
-      readiness: { ageMs: 100, problems: [{ ...problem, severity: "blocking" }] },
+      readiness: { ageMs: 100, problems: [siteProblemJson(problem)] },
     });
     assert.ok(status.kind === "known");
     assert.ok(agentMetrics(status.value, report).includes(`code="${problem.code}",severity="failing"`));

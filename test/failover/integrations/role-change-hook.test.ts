@@ -220,9 +220,9 @@ describe("the queue", () => {
     const problems = newProblemBoard(log);
     await using queue = startHookQueue(async ({ epoch }) => (epoch === 8 ? "it broke" : null), problems, log);
     queue.add(CHANGE);
-    const { code, severity, cause } = await until("a problem", 10_000, () => problems.all()[0] ?? null);
+    const { code, severity, what } = await until("a problem", 10_000, () => problems.all()[0] ?? null);
     assert.deepEqual([code, severity], ["HOOK_FAILED", "warning"]);
-    assert.match(cause, /replica to primary, epoch 8.*it broke/);
+    assert.match(what, /replica to primary, epoch 8.*it broke/);
     queue.add({ ...CHANGE, epoch: 9 });
     await until("no problem", 10_000, () => (problems.all().length === 0 ? true : null));
   });

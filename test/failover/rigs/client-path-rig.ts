@@ -2,6 +2,7 @@
 // in turn. Prints the status that each step leads to, as one JSON line. status-accuracy-rig.ts checks how soon.
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { isFailing } from "../../../src/core/problem.ts";
 import { hasUserDatabases, type Plan, READERS_LAG_MAX_MS } from "../../../src/core/plan/plan.ts";
 import { hostPort } from "../../../src/core/text/host-port.ts";
 import { querySites } from "../../../src/failover/client/query-sites.ts";
@@ -76,7 +77,7 @@ async function firewallAt(sites: readonly RigSiteName[], ...rules: string[]): Pr
 
 const hasProblem = (code: string, cause: string) => (status: WorkloadStatus) =>
   status.sites.some(({ problems }) =>
-    problems.some((each) => each.code === code && each.severity === "blocking" && each.cause.includes(cause)),
+    problems.some((each) => each.code === code && isFailing(each) && each.what.includes(cause)),
   );
 const isHealthyFrom = (observer: string) => (status: WorkloadStatus) =>
   status.asPromised === true && status.clientPath?.reachedFrom.includes(observer) === true;

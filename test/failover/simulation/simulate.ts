@@ -3,6 +3,7 @@
 //   bootstrap ─► faults and commands ─► only the lasting faults remain ─► all faults end ─► steady state
 //   healthy       safety, always         commands return; a promised       serves; healthy   no failover, no write gap
 //                                        failover happens
+import { isFailing } from "../../../src/core/problem.ts";
 import type { EpochRecord } from "../../../src/core/failover/epoch-records.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
@@ -84,7 +85,7 @@ function isHealthy({ layout, plan }: Scenario, { asPromised, phase, sites }: Wor
     role !== "down" &&
     role !== "unknown" &&
     (role === "witness" || data === "yes") &&
-    problems.every(({ severity }) => severity !== "blocking");
+    !problems.some(isFailing);
   return phase === "serving" && sites.every(isReady) && (needsBothSites || asPromised === true);
 }
 

@@ -2,6 +2,7 @@
 // problem is not reported.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFailing } from "../../../src/core/problem.ts";
 import type { EngineKind } from "../../../src/core/plan/plan.ts";
 import { runRig } from "../../support/rig/run-rig.ts";
 import type { ClientPathStep } from "../rigs/client-path-rig.ts";
@@ -47,7 +48,7 @@ test("a port that never admitted the other sites is healthy, and one that was cl
   assert.deepEqual(at("closed").summary, [false, "True", "outside", 200]);
   assert.equal(at("closed").epoch, at("never admitted").epoch);
   const former = at("switched over").sites.find(({ site }) => site === at("closed").primary);
-  assert.equal(former?.problems.find(({ code }) => code === "CLIENT_PORT_BLOCKED")?.severity, "blocking");
+  assert.ok(former?.problems.some((each) => each.code === "CLIENT_PORT_BLOCKED" && isFailing(each)));
   assert.equal(at("restarted").asPromised, false);
   assert.deepEqual(
     at("closed on purpose").sites.flatMap(({ problems }) =>

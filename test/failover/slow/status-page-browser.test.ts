@@ -8,9 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { siteProblemJson } from "../../../src/core/api/site-problem.ts";
 import { externalCode } from "../../../src/core/outcome.ts";
 import { PORTS } from "../../../src/core/plan/plan.ts";
-import type { SiteProblem } from "../../../src/core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../src/core/problem.ts";
 import { formatPlan } from "../../../src/plan/format.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
@@ -45,7 +46,7 @@ const EVENT: AgentHistoryEntry = {
   steps: [],
 };
 
-const agents = { answer: true, problems: [] as SiteProblem[], polls: 0 };
+const agents = { answer: true, problems: [] as Problem[], polls: 0 };
 const addressOf = (name: string) => `127.${NET}.${EXAMPLE_SITES.findIndex((each) => each === name) + 1}.1`;
 
 function answerOf(name: (typeof EXAMPLE_SITES)[number], path: string | undefined): unknown {
@@ -55,7 +56,7 @@ function answerOf(name: (typeof EXAMPLE_SITES)[number], path: string | undefined
     return { site: standby, lagBytes: lagMs * 100, lagMs, caughtUpAgeMs: lagMs };
   });
   if (name === "paris") agents.polls += 1;
-  const readiness = { ageMs: 100, problems: name === "london" ? agents.problems : [] };
+  const readiness = { ageMs: 100, problems: name === "london" ? agents.problems.map(siteProblemJson) : [] };
   const answer = siteResponse(name, { readiness, ...(name === "paris" ? { lags } : {}) });
   if (path === AGENT_ROUTES.status.path) return sentStatusOf(answer);
   return answer.report.kind === "known" ? answer.report.value : null;
@@ -141,9 +142,7 @@ test("a problem takes the headline without a reload, also on a phone in dark mod
   visit({ viewport: { width: 360, height: 740 }, colorScheme: "dark" }, async (page) => {
     await healthy(page);
     const cause = `/usr/lib/postgresql/${"15/".repeat(20)}pg_rewind is missing ${MARKUP}`;
-    agents.problems = [
-      { code: externalCode("PROGRAM_MISSING"), severity: "blocking", cause, remedy: "install postgresql-15" },
-    ];
+    agents.problems = [failing(externalCode("PROGRAM_MISSING"), cause, "install postgresql-15")];
     await headline(page, "Problem at london");
     assert.match((await page.locator(".lead").textContent()) ?? "", /onerror.*Remedy: install postgresql-15/);
     assert.deepEqual(await cells(page, "Can take over"), ["–", "yes", "no"]);

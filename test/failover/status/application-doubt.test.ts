@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { siteProblemJson } from "../../../src/core/api/site-problem.ts";
 import { siteResponse } from "./example-responses.ts";
-import { blockingProblem } from "../../../src/core/failover/site-problem.ts";
+import { failing } from "../../../src/core/problem.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { applicationDoubt } from "../../../src/failover/status/client-path.ts";
 
@@ -14,7 +15,7 @@ test("a plan with claims is available only after a recent probe of its applicati
     [0, ["CHECK_FAILED"], "Unknown"],
     [null, [], "Unknown"],
   ] as const) {
-    const readiness = { ageMs, problems: codes.map((code) => blockingProblem(code, "", "")) };
+    const readiness = { ageMs, problems: codes.map((code) => siteProblemJson(failing(code, "", ""))) };
     assert.equal(applicationDoubt(plan, [siteResponse("paris", { readiness })], "paris")?.status, status);
   }
 });

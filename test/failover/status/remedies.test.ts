@@ -13,7 +13,7 @@ test("the remedy for a database that does not answer suits the site's role, and 
       observed: { kind: "unknown", reason: "timed out", sinceMs: 0 },
     } as const;
     const status = { ...response.status, value: { ...value, member } };
-    return stateProblems([{ ...response, status }], site, false)[0]?.remedy.match(/'outlast (.*)'/)?.[1];
+    return stateProblems([{ ...response, status }], site, false)[0]?.next.match(/'outlast (.*)'/)?.[1];
   });
   assert.deepEqual(commands, [
     "failover --depose-primary --reason TEXT",

@@ -61,8 +61,8 @@ async function statusOf(asked: typeof plan, silentSite?: string) {
     findings,
   );
   return workloadProblems(status)
-    .filter(({ cause }) => cause.startsWith("gateway/eu-west"))
-    .map(({ location, code, severity }) => `${location} ${code} ${severity}`)
+    .filter(({ what }) => what.startsWith("gateway/eu-west"))
+    .map(({ where, code, severity = "failing" }) => `${where} ${code} ${severity}`)
     .join();
 }
 
@@ -113,12 +113,14 @@ test("a silent gateway fails the status once gateways are in use, unless its reg
     regions: [...plan.regions, { name: "asia", gateway: `127.${NET}.102.1`, prefixes: [] }],
   };
   const silent = async (asked: typeof plan) => {
-    const { problems } = await queryBalancerFindings(asked, {
+    const problems = await queryBalancerFindings(asked, {
       timeoutMs: 5_000,
       signal: AbortSignal.timeout(WAIT_MS),
     });
-    return problems.flatMap(({ code, cause, definite }) =>
-      code === "BALANCER_SILENT" ? `${/gateway\/[\w-]+|DNS/.exec(cause)?.[0]} ${definite}` : [],
+    return problems.flatMap(({ code, what, severity = "failing" }) =>
+      code === "BALANCER_SILENT" && severity !== "warning"
+        ? `${/gateway\/[\w-]+|DNS/.exec(what)?.[0]} ${severity}`
+        : [],
     );
   };
   assert.deepEqual(await silent(tunnelled(plan)), []);
@@ -129,7 +131,11 @@ test("a silent gateway fails the status once gateways are in use, unless its reg
   }
   await using gateways = new AsyncDisposableStack();
   gateways.use(await startProbingGateway({ ...common, region: "eu-west", startPlane: null }));
-  assert.deepEqual(await silent(plan), ["DNS false", "DNS false", "DNS false"], "no DNS server responds");
+  assert.deepEqual(
+    await silent(plan),
+    ["DNS unknown", "DNS unknown", "DNS unknown"],
+    "no DNS server responds",
+  );
 
   await using _dns = await startDnsBalancer({ ...common, site: "paris", dnsPort: 0 });
   await until(
@@ -137,7 +143,7 @@ test("a silent gateway fails the status once gateways are in use, unless its reg
     WAIT_MS,
     async () => (await silence(withoutGateway)) === "" && (await statusOf(withoutGateway)) !== "",
   );
-  assert.deepEqual(await silent(withSecond), ["gateway/asia true"]);
+  assert.deepEqual(await silent(withSecond), ["gateway/asia failing"]);
   assert.deepEqual(await silent(tunnelled(withSecond)), []);
 
   await gateways.disposeAsync();
@@ -146,6 +152,6 @@ test("a silent gateway fails the status once gateways are in use, unless its reg
     WAIT_MS,
     async () => (await silence(plan)) === "paris BALANCER_SILENT failing",
   );
-  assert.deepEqual(await silent(tunnelled(plan)), ["gateway/eu-west true"]);
+  assert.deepEqual(await silent(tunnelled(plan)), ["gateway/eu-west failing"]);
   assert.equal(await silence(plan, "paris"), "paris BALANCER_SILENT warning");
 });

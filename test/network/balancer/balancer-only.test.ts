@@ -107,7 +107,7 @@ const answered = (addresses: readonly string[], sites = [1, 2, 3]): Promise<true
   });
 
 const causes = ({ problems }: BalancerOnlyStatus): string =>
-  problems.map(({ location, cause }) => `${location}: ${cause}`).join("\n");
+  problems.map(({ where, what }) => `${where}: ${what}`).join("\n");
 
 test("without a gateway, the DNS servers withhold a failed address, leave a failed site, hold, and return", async () => {
   await using world = await startWorld();
@@ -145,7 +145,8 @@ test("the others fail over when a site is lost with its DNS server, and status i
   await world.servers.get("paris")?.disposeAsync();
   await world.status("the stopped DNS server is a known problem", ({ problems }) =>
     problems.some(
-      ({ location, definite, cause }) => location === "paris" && definite && /does not respond/.test(cause),
+      ({ where, severity = "failing", what }) =>
+        where === "paris" && severity === "failing" && /does not respond/.test(what),
     ),
   );
   world.failing.add(PARIS).add(PARIS_2);
@@ -206,7 +207,7 @@ test("status is not healthy while errors keep a site from returning", async () =
   world.failing.add(PARIS).add(PARIS_2);
   await answered([FRANKFURT]);
   await world.status("every observer finds paris down", ({ problems }) =>
-    problems.some(({ cause }) => /the site is down: .*seen from frankfurt, london\)/.test(cause)),
+    problems.some(({ what }) => /the site is down: .*seen from frankfurt, london\)/.test(what)),
   );
   world.errorRatios.set(PARIS, 1);
   world.failing.clear();

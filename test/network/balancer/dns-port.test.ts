@@ -147,10 +147,11 @@ test("a port that no peer has tested yet is unknown, unless no peer probes", () 
 test("a workload warns of a blocked port, in its status and in the balancers' metrics", () => {
   const failures = ["udp", "tcp"].map((transport) => ({ transport, because: "ECONNREFUSED" }));
   const replies = repliesWith({ failures });
-  const { problems, warnings } = balancerFindings(workloadPlan, replies);
+  const found = balancerFindings(workloadPlan, replies);
+  const warnings = found.filter(({ severity }) => severity === "warning");
   const exported = replies.flatMap(({ value }) => localBalancerProblems(workloadPlan, value));
-  assert.deepEqual(portCodes(problems), []);
-  assert.match(warnings.map(({ remedy }) => remedy).join(), /outbound rules of frankfurt.*NAT rule/);
+  assert.deepEqual(portCodes(found), portCodes(warnings));
+  assert.match(warnings.map(({ next }) => next).join(), /outbound rules of frankfurt.*NAT rule/);
   assert.deepEqual(portCodes(warnings), ["DNS_PORT_BLOCKED", "DNS_PORT_BLOCKED"]);
   assert.deepEqual(portCodes(exported.filter(({ severity }) => severity === "warning")), portCodes(warnings));
 });

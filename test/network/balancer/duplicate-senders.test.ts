@@ -1,6 +1,7 @@
 // Tests that a running DNS server reports two processes that send for one site. The test moves the server's clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFailing } from "../../../src/core/problem.ts";
 import { BALANCER_ROUTES, balancerStatusSchema } from "../../../src/core/api/balancer.ts";
 import { startOfferSender } from "../../../src/deploy/kubernetes/traffic/offer-sender.ts";
 import { startDnsBalancer } from "../../../src/network/balancer/dns-balancer.ts";
@@ -65,8 +66,8 @@ for (const [kind, path, message] of [
     assert.deepEqual(await problemsAfter(30, EARLIER), []);
     assert.deepEqual(await problemsAfter(30, LATER), []);
     const [problem] = await problemsAfter(30, EARLIER, LATER);
-    assert.equal(problem?.severity, "failing");
-    assert.match(problem.cause, /london/);
+    assert.ok(problem !== undefined && isFailing(problem));
+    assert.match(problem.what, /london/);
     assert.deepEqual(await problemsAfter(90, EARLIER), []);
   });
 

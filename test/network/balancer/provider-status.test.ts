@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { isFailing, severityField } from "../../../src/core/problem.ts";
 import {
   BALANCER_ROUTES,
   type BalancerStatus,
@@ -31,11 +32,11 @@ test("the status of a workload shows a failing provider, and a DNS server that c
   await using rig = await startDrainRig(PROVIDER);
   await rig.stop("london");
   await until("both updaters have failed", WAIT_MS, async () => {
-    const { problems: found } = await queryBalancerFindings(rig.plan, {
+    const found = await queryBalancerFindings(rig.plan, {
       timeoutMs: WAIT_MS,
       signal: AbortSignal.timeout(WAIT_MS),
     });
-    return found.filter(({ definite }) => definite).length === 2;
+    return found.filter(isFailing).length === 2;
   });
   const { code, stdout } = await runCommand(
     outlastCommand("status", "-f", rig.planFile, "--timeout", "20000"),
@@ -77,7 +78,7 @@ test("a workload fails if no DNS server has a route, and warns of a single one t
     return all.filter((reply) => reply.kind === "answered" && !lacksRoute(reply.value)).length === 2 && all;
   });
   const findingsWithoutRouteAt = (...sites: string[]) => {
-    const { problems, warnings } = balancerFindings(
+    const found = balancerFindings(
       rig.plan,
       replies.map((reply) =>
         reply.kind === "answered" && sites.includes(reply.balancer.name)
@@ -85,7 +86,11 @@ test("a workload fails if no DNS server has a route, and warns of a single one t
           : reply,
       ),
     );
-    return [problems, warnings].map((list) => list.map(({ location, code }) => `${location} ${code}`));
+    return [false, true].map((isWarning) =>
+      found
+        .filter(({ severity }) => (severity === "warning") === isWarning)
+        .map(({ where, code }) => `${where} ${code}`),
+    );
   };
   assert.deepEqual(findingsWithoutRouteAt("paris"), [[], ["paris NO_ROUTE", "london BALANCER_SILENT"]]);
   assert.deepEqual(findingsWithoutRouteAt("paris", "frankfurt"), [
@@ -96,12 +101,12 @@ test("a workload fails if no DNS server has a route, and warns of a single one t
 
 test("a workload is not healthy while a provider is failing or unverified", () => {
   const unknown = aggregateStatus(exampleBalancerPlan(), [], { wall: "2026-01-01T00:00:00Z" });
-  const problem = { location: "paris", code: "DNS_PROVIDER_UNVERIFIED", cause: "", remedy: "" } as const;
+  const problem = { code: "DNS_PROVIDER_UNVERIFIED", what: "", where: "paris", next: "" } as const;
   const health = (asPromised: boolean, ...definite: readonly boolean[]) =>
-    withExternalProblems(
-      { ...unknown, asPromised },
-      { problems: definite.map((each) => ({ ...problem, definite: each })), warnings: [problem] },
-    ).asPromised;
+    withExternalProblems({ ...unknown, asPromised }, [
+      ...definite.map((each) => ({ ...problem, ...severityField(each ? "failing" : "unknown") })),
+      { ...problem, severity: "warning" },
+    ]).asPromised;
   assert.deepEqual(
     [health(true), health(true, false), health(true, false, true), health(false, false)],
     [true, null, false, false],

@@ -82,7 +82,7 @@ const assess = (reports: Record<string, Outcome<TunnelStatus>> = {}) =>
 
 const summary = (reports: Record<string, Outcome<TunnelStatus>>) => {
   const { healthy, problems } = assess(reports);
-  return [healthy, ...problems.map(({ member, peer, code }) => `${member} ${peer ?? "-"} ${code}`)];
+  return [healthy, ...problems.map(({ where, otherEnd, code }) => `${where} ${otherEnd ?? "-"} ${code}`)];
 };
 
 test("gateways that were never deployed and hosts that are switched off do not count", () => {
@@ -192,7 +192,7 @@ test("a path is judged by the plan's loss, round trip and MTU", () => {
 test("a site that this machine cannot query is listed, and not only counted as unknown", () => {
   const { problems } = assessEastWest(plan, new Map([["paris", report("paris")]]));
   assert.deepEqual(
-    problems.map(({ location, severity }) => `${location} ${severity}`),
+    problems.map(({ where, severity = "failing" }) => `${where} ${severity}`),
     ["frankfurt unknown", "london unknown"],
   );
 });

@@ -1,5 +1,5 @@
 // For each rule, a plan that triggers it and a near miss that does not.
-import { failing, type Problem } from "../../../src/core/problem.ts";
+import { failing, type Problem, warning } from "../../../src/core/problem.ts";
 import type { PlanSurroundings } from "../../../src/plan/analysis/analyse.ts";
 import { daysAgo, type Edits, editedExample, evidenceOf, synchronousPlan } from "./plans.ts";
 
@@ -65,7 +65,7 @@ const resolved = (address: string | null): CheckInput => ({
       site: "frankfurt",
       host: "db.example.test",
       address,
-      problem: { code: "HOST_NAME_UNRESOLVED", severity: "warning", cause: "no address", remedy: "add one" },
+      problem: warning("HOST_NAME_UNRESOLVED", "no address", "add one"),
     },
   ],
 });

@@ -77,7 +77,7 @@ test("a removed default retention is a problem, but a bucket that never had one 
   using bucket = await expiringBucket();
   bucket.state.lock = null;
   assert.match(
-    (await bucket.objectLock.check(signal)).problems[0]?.cause ?? "",
+    (await bucket.objectLock.check(signal)).problems[0]?.what ?? "",
     /no longer has a default retention/,
   );
   bucket.put("config");
@@ -110,7 +110,7 @@ test("one short lock in a large repository is found, and old objects are read ag
   assert.deepEqual([problems, protection], [[], "until 2026-01-06T16:44:00.000Z"]);
   assert.ok(state.requests < 450, `${state.requests} requests`);
   state.nowMs += 2 * DAY_MS;
-  assert.match((await objectLock.check(signal)).problems[0]?.cause ?? "", /snapshots\/1004 is locked only/);
+  assert.match((await objectLock.check(signal)).problems[0]?.what ?? "", /snapshots\/1004 is locked only/);
 });
 
 async function governedBucket(objects: number) {
@@ -127,7 +127,7 @@ async function governedBucket(objects: number) {
     /** As a user with s3:BypassGovernanceRetention can. */
     unlock: (name: string) => Object.assign(state.objects.get(`shop/${name}`) ?? {}, { retention: null }),
     cause: async (isComplete = false) =>
-      (await bucket.objectLock.check(signal, isComplete)).problems[0]?.cause ?? "healthy",
+      (await bucket.objectLock.check(signal, isComplete)).problems[0]?.what ?? "healthy",
   };
 }
 

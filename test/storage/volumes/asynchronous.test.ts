@@ -398,8 +398,8 @@ test("a snapshot with an unreadable record is not promoted, and is preserved whe
     ).problems ?? [];
   const [problem] = problems();
   assert.equal(problem?.code, "VOLUME_UNREADABLE");
-  assert.ok(problem.cause.includes(preserved));
-  const [, remedy] = problem.remedy.split("run: btrfs ");
+  assert.ok(problem.what.includes(preserved));
+  const [, remedy] = problem.next.split("run: btrfs ");
   await runCommandOk(["sh", "-c", `"$0" ${remedy}`, (await btrfsTools()).btrfs]);
   await until("the problem has ended", 30_000, () => problems().length === 0);
 });

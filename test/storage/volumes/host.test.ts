@@ -104,7 +104,7 @@ async function site(
     async problems() {
       const status = await queryVolumeHostStatus(directory, around.signal);
       const { problems = [] } = secondaryObservation(status, { name: "rome", address: "192.0.2.1" });
-      return problems.map(({ severity, code }) => `${severity} ${code}`).join();
+      return problems.map(({ severity = "failing", code }) => `${severity} ${code}`).join();
     },
     async restart(whileStopped: () => Promise<unknown>) {
       await host?.[Symbol.asyncDispose]();
@@ -137,7 +137,7 @@ for (const isAsynchronous of [false, true]) {
         snapshots().some((name) => !initial.includes(name)),
       );
     assert.notEqual((await write("filler")).code, 0);
-    await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking DISK_FULL");
+    await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing DISK_FULL");
     await runCommandOk(["sh", "-c", 'rm "$0/filler" && sync -f "$0"', mountPoint]);
     await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
   });
@@ -217,7 +217,7 @@ test("deleting a file that a snapshot holds makes room on a full asynchronous vo
     readdirSync(top).some((name) => name !== "live" && existsSync(join(top, name, "old"))),
   );
   for (const name of ["filler", "more"]) assert.notEqual((await write(name, "bs=4K")).code, 0);
-  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking DISK_FULL");
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing DISK_FULL");
   await runCommandOk(["sh", "-c", 'rm "$0/old" && sync -f "$0"', mountPoint]);
   await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
   assert.equal((await write("accepted", "count=16")).code, 0);
@@ -232,7 +232,7 @@ test("errors in a synchronous volume's file system are a blocking problem until 
   const device = (await runCommandOk(["findmnt", "-no", "SOURCE", mountPoint])).stdout.trim();
   const trigger = `/sys/fs/ext4/${basename(device)}/trigger_fs_error`;
   await runCommandOk(["sh", "-c", 'echo test >"$0" && sync -f "$1"', trigger, mountPoint]);
-  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking DISK_ERROR");
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing DISK_ERROR");
   await restart(async () => {
     assert.ok(
       [0, 1].includes((await runCommand(["e2fsck", "-fy", join(replicaDirectory, "image")])).code ?? -1),
@@ -313,7 +313,7 @@ test("a daemon that outlives the application's command makes a handover unclean,
   await until("the daemon is reported", WITHIN_MS, () => /a process listens/.test(logged.join()));
   await callVolumeHost(directory, "follow", { sealed: true }, signal);
   assert.equal((await handover).isClean, false);
-  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking PORT_IN_USE");
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing PORT_IN_USE");
   await assert.rejects(promote(2), /PORT_IN_USE/);
   daemon.close();
   await until("it is no longer reported", WITHIN_MS, async () => (await problems()) === "");
@@ -331,7 +331,7 @@ test("a file system that is mounted inside the volume or over it is a blocking p
   for (const point of [inside, mountPoint]) {
     await using _mounted = await bindMount(outside, point);
     assert.match((await obstacle())?.what ?? "", new RegExp(`mounted at ${point} is not replicated`));
-    await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_MOUNT");
+    await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing NESTED_MOUNT");
   }
   await using _ownData = await bindMount(inside, join(mountPoint, "alias"));
   assert.equal(await obstacle(), null, "a bind mount within the volume is replicated");
@@ -359,14 +359,14 @@ test("a nested subvolume is a blocking problem", { skip }, async () => {
   await runCommandOk([(await btrfsTools()).btrfs, "subvolume", "create", join(mountPoint, "nested")]);
   await restart(async () => undefined);
   await promote(2);
-  await until("it is reported", WITHIN_MS, async () => (await problems()) === "blocking NESTED_SUBVOLUME");
+  await until("it is reported", WITHIN_MS, async () => (await problems()) === "failing NESTED_SUBVOLUME");
 });
 
 test("an asynchronous replica whose image was deleted is a blocking problem", { skip }, async () => {
   await using undo = new AsyncDisposableStack();
   const { replicaDirectory, problems } = await site(undo, true);
   rmSync(join(replicaDirectory, "image"));
-  assert.equal(await problems(), "blocking DISK_ERROR");
+  assert.equal(await problems(), "failing DISK_ERROR");
 });
 
 test("an asynchronous secondary reports a seal that its disk holds up", { skip }, async () => {

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { severityOf } from "../../../src/core/problem.ts";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { RESYNC_CHUNK_BYTES } from "../../../src/storage/volumes/synchronous/digests.ts";
 import { readSyncMetadata, writeSyncMetadata } from "../../../src/storage/volumes/synchronous/metadata.ts";
@@ -158,7 +159,10 @@ for (const site of ["a", "b"] as const)
       heal();
       await until("it is demoted", 10_000, () => reverted.volume.status().role === "follows");
       const [problem] = volumeStatusOf(reverted.volume.status(), { kind: "unmounted" }).problems;
-      assert.match(`${problem?.severity} ${problem?.cause}`, /^failing .*has lost flushed writes/);
+      assert.match(
+        `${problem && severityOf(problem)} ${problem?.what}`,
+        /^failing .*has lost flushed writes/,
+      );
       await until("the disk works", 20_000, () => reverted.volume.status().disk?.state === "working");
       assert.equal(await refusalOf(reverted.volume.promote(2, false)), "VOLUME_OLD_EPOCH");
       orThrow(await (isLossAccepted ? reverted : survivor).volume.promote(3, false));

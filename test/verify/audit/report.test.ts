@@ -69,7 +69,7 @@ test("in that year, only the failed test and the skipped month raise an alert", 
       damaged: [],
     };
     const { problems } = assessProofs(subject, known, null, day.getTime());
-    return problems.map(({ code, severity }) => ({
+    return problems.map(({ code, severity = "failing" }) => ({
       alert: `${code} ${severity}`,
       day: day.toISOString().slice(0, 10),
     }));

@@ -111,7 +111,7 @@ test("uploads in a replaceable directory of programs need a declaration of their
       replaceablePaths,
     });
     const { problems } = await searchHostData(await loadRehearsal(file), [], signal);
-    return problems.map(({ cause }) => cause).join("\n");
+    return problems.map(({ what }) => what).join("\n");
   }
   assert.match(await causesWith(shop), /look like data: .*shop\/media \(1 file\)$/);
   assert.equal(await causesWith(shop, `${shop}/media`), "");

@@ -174,7 +174,7 @@ test("a compact dump loads, with a view that names no definer, and its completen
   await using server = await start();
   assert.equal(await server.queryScalar({ database: "store", text: "SELECT COUNT(*) FROM v" }), "7");
   assert.deepEqual(
-    problems?.map(({ code, severity }) => [code, severity]),
+    problems?.map(({ code, severity = "failing" }) => [code, severity]),
     [["DUMP_END_UNKNOWN", "unknown"]],
   );
 });
@@ -257,9 +257,9 @@ test("a stale index, and objects without their definer, table or procedure, are 
     );
   const problems = await findDefects(query, MARIADB_PRODUCT, true).finally(() => connection.destroy());
   assert.deepEqual(
-    problems.map(({ severity, cause }) => [
+    problems.map(({ severity = "failing", what }) => [
       severity,
-      ...(cause.match(/'author'@'%'|\b(?:crm|store)\.\w\w+|store\.c/g) ?? []),
+      ...(what.match(/'author'@'%'|\b(?:crm|store)\.\w\w+|store\.c/g) ?? []),
     ]),
     [
       ["failing", "crm.visits"],

@@ -115,8 +115,8 @@ async function list(options: ListOptions): Promise<void> {
   const records = await readBackupCatalogue({ repository, signal, progress: printProgress }, workload);
   if (options.output === "json") printJson(backupListJson(records));
   else printLines(formatBackupList(records));
-  for (const { code, cause, remedy } of recordedDamageProblems(records)) {
-    printProgress(`warning: ${code} ${cause}; the listed points may not be restorable: ${remedy}`);
+  for (const { code, what, next } of recordedDamageProblems(records)) {
+    printProgress(`warning: ${code} ${what}; the listed points may not be restorable: ${next}`);
     process.exitCode = 1;
   }
 }

@@ -157,15 +157,12 @@ async function show(options: Options): Promise<void> {
       queryTunnelProblems(plan, bounds),
     ]);
     const status = aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill });
-    return withExternalProblems(status, {
+    return withExternalProblems(status, [
       ...dns,
-      problems: [
-        ...dns.problems,
-        ...tunnel,
-        ...clearTextProblems(plan, answers),
-        ...(await readPastFailovers(status)).problems,
-      ],
-    });
+      ...tunnel,
+      ...clearTextProblems(plan, answers),
+      ...(await readPastFailovers(status)).problems,
+    ]);
   };
   const viewOf = async (report: StatusReport) =>
     workloadView({ ...report, lastFailover: (await readPastFailovers(report.status)).lastFailover });

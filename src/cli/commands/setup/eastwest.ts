@@ -1,6 +1,7 @@
 // `outlast eastwest init | run | status | verify | rotate`: manages the tunnel between a plan's sites;
 // docs/how-to/east-west.md.
 import { Command } from "commander";
+import { eastWestJson } from "../../../network/east-west/problems.ts";
 import { DEFAULT_SECRET_FILE } from "../../../core/plan/east-west.ts";
 import { assessEastWest } from "../../../network/east-west/plan/assess.ts";
 import { ensureTunnelSecret } from "../../../network/east-west/plan/create-secret.ts";
@@ -15,7 +16,7 @@ import { printJson, printLine, printProgress } from "../../../platform/runtime/p
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { collect, numberBetween, parsePort } from "../../options/parsers.ts";
 import { hiddenOption, outputOption, planOption } from "../../options/shared.ts";
-import { problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
+import { problemsExitCode } from "../../../core/problem.ts";
 
 interface QueryOptions {
   readonly file: string;
@@ -55,7 +56,7 @@ async function query({ file, timeout, state }: QueryOptions) {
 async function status(options: QueryOptions): Promise<void> {
   const { plan, reports, signal } = await query(options);
   const assessment = assessEastWest(plan, reports);
-  if (options.output === "json") printJson(withJsonProblems(assessment));
+  if (options.output === "json") printJson(eastWestJson(assessment));
   else process.stdout.write(formatEastWestStatus(assessment));
   process.exitCode = signal.aborted ? 130 : problemsExitCode(assessment.problems);
 }
@@ -63,7 +64,7 @@ async function status(options: QueryOptions): Promise<void> {
 async function verify(options: QueryOptions): Promise<void> {
   const { plan, reports, signal } = await query(options);
   const verification = await verifyEastWest(plan, reports, signal);
-  if (options.output === "json") printJson(withJsonProblems(verification));
+  if (options.output === "json") printJson(eastWestJson(verification));
   else process.stdout.write(formatEastWestVerification(verification));
   process.exitCode = signal.aborted ? 130 : problemsExitCode(verification.problems);
 }

@@ -1,9 +1,11 @@
 // Decides the conditions of an ApplicationBackup. Pure.
+import { CLOCK_SKEW_MS } from "../../../core/clock-skew.ts";
 import {
   type ConditionState,
   falseCondition,
   firstUnmet,
   type KubernetesObject,
+  trueCondition,
   unknownCondition,
 } from "../kubernetes-object.ts";
 import { claimIdentity, isSelected, isUnprotected, namesOf, standbyBackupOf } from "./claims.ts";
@@ -26,9 +28,6 @@ export interface ApplicationFacts {
   readonly now: string;
 }
 
-const CLOCK_SKEW_MAX_MS = 60_000;
-
-const met = (reason: string, message: string): ConditionState => ({ status: "True", reason, message });
 const failed = ({ reason, message }: StatusProblem): ConditionState => falseCondition(reason, message);
 
 function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionState {
@@ -66,17 +65,17 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
       `the claims here ${isFilled ? "hold" : "have yet to receive"} backup ${id}. To start the application on them, create an ApplicationRestoreRequest`,
     );
   }
-  return refusal === null ? met("Active", "this cluster takes the backups") : failed(refusal);
+  return refusal === null ? trueCondition("Active", "this cluster takes the backups") : failed(refusal);
 }
 
 function rpoCondition({ spec, now }: ApplicationFacts, latest: ClaimBackup | undefined): ConditionState {
   if (latest === undefined) return falseCondition("NoBackup", "no backup has completed yet");
   const ageMs = Date.parse(now) - Date.parse(latest.time);
   const description = `the latest backup is from ${latest.time}`;
-  if (!(ageMs >= -CLOCK_SKEW_MAX_MS))
+  if (!(ageMs >= -CLOCK_SKEW_MS))
     return unknownCondition("ClockSkew", `${description}, which is in the future: check the clocks`);
   return ageMs <= durationMsOf(spec.rpo)
-    ? met(
+    ? trueCondition(
         latest.consistency,
         latest.consistency === "LiveFiles"
           ? `${description}. It is a copy of live files, which is not safe for a database`
@@ -108,7 +107,7 @@ function coverageCondition(
     return falseCondition("ClaimsNotBackedUp", `the latest backup lacks ${namesOf(added).join(", ")}`);
   const foreign = claimsWithOtherOwners(latest, spec.job.runAsUser);
   return foreign.length === 0
-    ? met("Covered", `the latest backup has ${namesOf(latest.claims).join(", ")}`)
+    ? trueCondition("Covered", `the latest backup has ${namesOf(latest.claims).join(", ")}`)
     : falseCondition(
         "OtherOwners",
         `files on ${foreign.join(", ")} are backed up, but user ${spec.job.runAsUser} could not restore their owners: set spec.job.runAsUser to the owner, or to 0`,
@@ -125,7 +124,7 @@ export function applicationConditions(facts: ApplicationFacts): Record<string, C
     ClaimsCovered: coverageCondition(facts, latest),
     Maintained:
       maintenanceFailure === undefined
-        ? met("NoFailure", "retention has not failed")
+        ? trueCondition("NoFailure", "retention has not failed")
         : failed(maintenanceFailure),
     ...(facts.spec.restoreTest && {
       Tested: testedCondition(facts.spec, facts.spec.restoreTest, facts.state, facts.now),

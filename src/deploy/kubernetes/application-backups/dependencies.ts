@@ -1,6 +1,6 @@
 // Decides whether the applications and plans in an ApplicationBackup's `after` list are ready for it to start.
 import type { KubernetesObject } from "../kubernetes-object.ts";
-import { HEARTBEAT_MS, storedConditions } from "../plan-status.ts";
+import { isObservedRecently, storedConditions } from "../plan-status.ts";
 import { isFinished, requestStatusOf } from "../teams/requests/request-status.ts";
 import type { Application } from "./application.ts";
 import { claimIdentity, incompleteClaims, namesOf } from "./claims.ts";
@@ -54,11 +54,9 @@ export function dependencyRefusal(name: string, all: readonly KubernetesObject[]
 
 /** Ready would also require redundancy, which a plan lacks after a disaster. Pure. */
 export function whyPlanUnavailable(plan: KubernetesObject, now: string): string | null {
-  const conditions = new Map(storedConditions(plan).map((condition) => [condition.type, condition]));
-  const observedMs = Date.parse(conditions.get("Observed")?.lastTransitionTime ?? "");
-  if (!(Date.parse(now) - observedMs <= 2 * HEARTBEAT_MS))
-    return "the operator has not reported on it recently";
-  return conditions.get("Available")?.status === "True" ? null : "it is not available";
+  if (!isObservedRecently(plan, now)) return "the operator has not reported on it recently";
+  const available = storedConditions(plan).find(({ type }) => type === "Available");
+  return available?.status === "True" ? null : "it is not available";
 }
 
 async function whyApplicationUnready(

@@ -4,7 +4,7 @@ import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { failing, type Problem, problemSamples, unverified } from "../../../core/problem.ts";
 import { objectKey } from "../informer.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
-import { HEARTBEAT_MS, storedConditions } from "../plan-status.ts";
+import { isObservedRecently, storedConditions } from "../plan-status.ts";
 import { applicationSpecSchema, applicationStateSchema, durationMsOf } from "./resources.ts";
 
 const OTHER = "APPLICATION_NOT_PROTECTED";
@@ -21,14 +21,12 @@ const CODES_BY_REASON = new Map<string, ErrorCode>([
 ]);
 
 function problemsOf(resource: KubernetesObject, now: string): Problem[] {
-  const conditions = storedConditions(resource);
-  const observed = conditions.find(({ type }) => type === "Observed")?.lastTransitionTime ?? "";
-  const problems = conditions
+  const problems = storedConditions(resource)
     .filter(({ status, reason }) => status !== "True" && reason !== "Standby")
     .map(({ status, reason = "", message = "" }) =>
       (status === "False" ? failing : unverified)(CODES_BY_REASON.get(reason) ?? OTHER, message, ""),
     );
-  return Date.parse(now) - Date.parse(observed) <= 2 * HEARTBEAT_MS
+  return isObservedRecently(resource, now)
     ? problems
     : [...problems, unverified(OTHER, "the status is out of date", "read the controller's log")];
 }

@@ -1,9 +1,8 @@
 // Converts what `outlast status` finds in a plan without a workload into the conditions Healthy and Committing. Pure.
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
-import { worstFirst } from "../../../core/problem.ts";
+import { isFailing, type LocatedProblem, worstFirst } from "../../../core/problem.ts";
 import { COMMIT_FAILURES } from "../../../core/routing/commit-failure.ts";
 import type { BalancerOnlyStatus } from "../../../network/balancer/status/assess.ts";
-import type { BalancerProblem } from "../../../network/balancer/status/balancer-problem.ts";
 import { type ConditionState, reasonFromCode, unknownCondition } from "../kubernetes-object.ts";
 import { baseName } from "../site/pod-files.ts";
 import { BALANCER_SUFFIX, type SitePlacement } from "../teams/placement.ts";
@@ -38,28 +37,26 @@ function clusterRemedies(
 
 /** `problems` are sorted, the worst first. Returns null if there are none. */
 function problemCondition(
-  problems: readonly BalancerProblem[],
+  problems: readonly LocatedProblem[],
   remedies: Readonly<Record<string, string>>,
 ): ConditionState | null {
   const [worst] = problems;
   if (worst === undefined) return null;
   const texts = Map.groupBy(
     problems,
-    ({ code, cause, remedy }) => `${cause} (${code}): ${remedies[code] ?? remedy}`,
+    ({ code, what, next }) => `${what} (${code}): ${remedies[code] ?? next}`,
   );
-  const lines = [...texts].map(
-    ([text, group]) => `${group.map(({ location }) => location).join(", ")}: ${text}`,
-  );
+  const lines = [...texts].map(([text, group]) => `${group.map(({ where }) => where).join(", ")}: ${text}`);
   const more = lines.length > SHOWN_MAX ? [`And ${lines.length - SHOWN_MAX} more`] : [];
   return {
-    status: worst.definite ? "False" : "Unknown",
+    status: isFailing(worst) ? "False" : "Unknown",
     reason: reasonFromCode(worst.code),
     message: [...lines.slice(0, SHOWN_MAX), ...more].join(". "),
   };
 }
 
-const isSplitBrain = ({ code }: BalancerProblem): boolean => code === "COMMIT_CHECK_SPLIT_BRAIN";
-const isCommitProblem = (problem: BalancerProblem): boolean =>
+const isSplitBrain = ({ code }: LocatedProblem): boolean => code === "COMMIT_CHECK_SPLIT_BRAIN";
+const isCommitProblem = (problem: LocatedProblem): boolean =>
   Object.hasOwn(COMMIT_FAILURES, problem.code) || isSplitBrain(problem);
 
 export const sitesUp = ({ sites }: BalancerOnlyStatus): string[] =>
@@ -85,10 +82,10 @@ export function balancerConditions(
   if ("reason" in status) return { Healthy: status, ...(hasCommitCheck ? { Committing: status } : {}) };
   const remedies = clusterRemedies(plan, placement);
   // An isolated observer finds every other site failing, which must not hide the site that is down.
-  const isAtDownSite = ({ location }: BalancerProblem) =>
-    status.sites.some(({ site, state }) => site === location && state === "down");
+  const isAtDownSite = ({ where }: LocatedProblem) =>
+    status.sites.some(({ site, state }) => site === where && state === "down");
   const found = status.problems.filter(({ severity }) => severity !== "warning");
-  const rank = (problem: BalancerProblem) => (isSplitBrain(problem) ? 0 : isAtDownSite(problem) ? 1 : 2);
+  const rank = (problem: LocatedProblem) => (isSplitBrain(problem) ? 0 : isAtDownSite(problem) ? 1 : 2);
   const problems = worstFirst(found.toSorted((a, b) => rank(a) - rank(b)));
   const Committing =
     problemCondition(problems.filter(isCommitProblem), remedies) ?? committingWithoutProblems(status);

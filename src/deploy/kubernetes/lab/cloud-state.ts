@@ -1,6 +1,7 @@
 // Decides what a lab's cloud provider does for a managed cluster: which Services get the load balancer's address, to
 // which node each port leads, and which objects it creates. Pure.
 import * as z from "zod";
+import { hasReadyCondition } from "../reported-status.ts";
 import { STORAGE_CLASS } from "../../../verify/sites/kubernetes/cloud/cloud-setup.ts";
 import { type ForwardedPort, NAT_PORTS } from "../../../verify/sites/kubernetes/cloud/network.ts";
 import {
@@ -54,7 +55,7 @@ export function servingNodes(machines: readonly LabNode[], { nodes }: CloudObjec
     const node = nodes.find(({ metadata }) => metadata.name === machine.name);
     if (node === undefined) return [];
     const { spec, status } = nodeSchema.parse(node);
-    const isReady = status.conditions.some((each) => each.type === "Ready" && each.status === "True");
+    const isReady = hasReadyCondition(status.conditions);
     return isReady ? [{ machine, isCordoned: spec.unschedulable === true }] : [];
   });
   return ready.sort((a, b) => Number(a.isCordoned) - Number(b.isCordoned)).map(({ machine }) => machine);

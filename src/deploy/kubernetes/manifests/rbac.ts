@@ -15,7 +15,12 @@ export interface RbacRule {
   readonly name?: string;
 }
 
-const rule = (group: string, resource: string, verbs: readonly string[], purpose: string): RbacRule => ({
+export const rule = (
+  group: string,
+  resource: string,
+  verbs: readonly string[],
+  purpose: string,
+): RbacRule => ({
   group,
   resource,
   verbs,

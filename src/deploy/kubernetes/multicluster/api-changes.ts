@@ -81,18 +81,6 @@ export function statusIfChanged(
   return [{ kind: "status", object }];
 }
 
-export const trueCondition = (reason: string, message: string): ConditionState => ({
-  status: "True",
-  reason,
-  message,
-});
-
-export const unknownCondition = (reason: string, message: string): ConditionState => ({
-  status: "Unknown",
-  reason,
-  message,
-});
-
 const NAMES_MAX = 5;
 
 /** "a, b, c, d, e and 7 more" */

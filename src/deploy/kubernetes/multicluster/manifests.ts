@@ -1,7 +1,7 @@
 // Defines the objects in deploy/cluster-set.yaml, which are the same in every cluster. They need no operator.
 import { containerSettings, preparePodContainer, TUN_MOUNT, TUN_VOLUME } from "../container/pod-parts.ts";
 import { type KubernetesObject, OPERATOR_LABELS } from "../kubernetes-object.ts";
-import type { RbacRule } from "../manifests/rbac.ts";
+import { type RbacRule, rule } from "../manifests/rbac.ts";
 import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, CLUSTER_SET_PORTS } from "./cluster-set.ts";
 
 type Component = keyof typeof CLUSTER_SET_COMPONENTS;
@@ -13,12 +13,6 @@ const RBAC = "rbac.authorization.k8s.io";
 const MCS = "multicluster.x-k8s.io";
 const READ = ["list", "watch"];
 const MANAGE = [...READ, "create", "patch", "delete"];
-const rule = (group: string, resource: string, verbs: readonly string[], purpose: string): RbacRule => ({
-  group,
-  resource,
-  verbs,
-  purpose,
-});
 
 export const CLUSTER_SET_RBAC_RULES: Readonly<Record<Component, readonly RbacRule[]>> = {
   gateway: [

@@ -1,5 +1,6 @@
 // Reads from a pod what the operator needs in order to route to it and to query it. Pure.
 import * as z from "zod";
+import { hasReadyCondition } from "../reported-status.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
 import { familyOf, type IpFamily } from "../../../core/plan/site-address.ts";
 import { parsePlan } from "../../../plan/parse.ts";
@@ -85,7 +86,7 @@ export function observePod(pod: KubernetesObject, family: IpFamily): ObservedPod
     name: pod.metadata.name,
     node: spec.nodeName ?? null,
     address: hasEnded ? null : (podIPs.find(({ ip }) => familyOf(ip) === family)?.ip ?? null),
-    isReady: conditions.some((each) => each.type === "Ready" && each.status === "True"),
+    isReady: hasReadyCondition(conditions),
     areContainersReady: containerStatuses.length > 0 && containerStatuses.every(({ ready }) => ready),
     isTerminating: pod.metadata.deletionTimestamp !== undefined,
     running: [...initContainerStatuses, ...containerStatuses].flatMap(({ name, state }) =>

@@ -107,7 +107,7 @@ function classifyDriverError(cause: unknown, { conditional }: CassandraStatement
   if (!(cause instanceof errors.ResponseError))
     return {
       ...failure,
-      code: cause instanceof errors.OperationTimedOutError ? "NO_ANSWER_IN_TIME" : "CONNECTION_LOST",
+      code: cause instanceof errors.OperationTimedOutError ? "DEADLINE" : "CONNECTION_LOST",
       definite: false,
     };
   const { code, consistencies: level } = cause as typeof cause & { readonly consistencies?: number };

@@ -2,6 +2,7 @@
 // stops it.
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
+import { chownTree } from "../../../platform/runtime/files/chown-tree.ts";
 import type { BackupRecord, ValidationQuery } from "../../../core/backup.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
@@ -15,7 +16,7 @@ import { KV, Maintenance } from "../../../platform/protocols/etcd/generated/etcd
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
-import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
+import { runCommand } from "../../../platform/runtime/process.ts";
 import type { RestoreResult, RestoreTask } from "../../backup/contract.ts";
 import { translateDiskFull } from "../../backup/full-disk.ts";
 import { invalidQueryError } from "../../backup/validation-query.ts";
@@ -49,8 +50,8 @@ export async function restoreEtcdSnapshot(task: RestoreTask): Promise<RestoreRes
     progress(
       `the revision was raised from ${choice.backup.from} and marked as compacted, so that watchers list again`,
     );
-  if ((await foreignOwner(directory)) !== null)
-    await runCommandOk(["chown", "-R", `--reference=${directory}`, directory], { signal });
+  const owner = await foreignOwner(directory);
+  if (owner !== null) await chownTree(directory, owner, signal);
   return {
     ...contents,
     lastWriteAt: null,

@@ -1,4 +1,5 @@
 // Measures a user-managed etcd cluster from outside. Each operation is one call to one member, sent once.
+import { withOwnConnection } from "../../shared/own-connection.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { EtcdConnection } from "../../../platform/protocols/etcd/connection.ts";
@@ -89,10 +90,7 @@ export async function openEtcdTarget(options: TargetOptions): Promise<Measuremen
     signal: AbortSignal,
     use: (connection: EtcdConnection) => Promise<Outcome<T>>,
   ): Promise<Outcome<T>> {
-    const opened = await open(signal);
-    if (opened.kind !== "done") return opened;
-    const result = await use(opened.value);
-    opened.value.end();
+    const result = await withOwnConnection(open, (connection) => connection.end())(signal, use);
     return result.kind !== "done" && result.failure.code === PERMISSION_DENIED_CODE ? denied() : result;
   }
 

@@ -3,6 +3,7 @@
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { versionSeries } from "../../../core/text/version-number.ts";
 import { type Failure, OutlastError, orThrow } from "../../../core/outcome.ts";
 import { provisionMariadb } from "../provision.ts";
 import {
@@ -82,8 +83,6 @@ type SourceTask = Pick<
   "url" | "env" | "home" | "signal" | "repository" | "workload" | "cacheDirectory" | "progress"
 >;
 
-const seriesOf = (version: string): string => version.split(".").slice(0, 2).join(".");
-
 /**
  * Throws if the server rejects the connection or does not meet the requirements for backups. Queries have no time limit by default,
  * because those of a base backup can take long.
@@ -123,7 +122,7 @@ export async function openMariadbBackupSource(
   const problem = missingPrivilegesProblem(privileges, user);
   if (problem !== null) throw refused(problem);
   await query("SET SESSION wait_timeout=31536000"); // the connection is idle during a backup
-  const { programs } = orThrow(await provisionMariadb(seriesOf(version), signal, task));
+  const { programs } = orThrow(await provisionMariadb(versionSeries(version), signal, task));
 
   const temporaryDirectory = await mkdtemp(join(tmpdir(), "outlast-source-"));
   cleanup.defer(() => removeTree(temporaryDirectory));

@@ -47,7 +47,7 @@ export function classifyMariadbError(cause: unknown, aborted: boolean, where: st
   const errorNumber = errnoOf(cause);
   if (aborted || errorNumber === null)
     return {
-      code: aborted ? "NO_ANSWER_IN_TIME" : "CONNECTION_LOST",
+      code: aborted ? "DEADLINE" : "CONNECTION_LOST",
       definite: false,
       what: aborted ? "timed out waiting for a response" : text,
       where,

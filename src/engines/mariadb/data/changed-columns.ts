@@ -3,7 +3,7 @@
 //
 // The list is a file in the data directory, so it is installed and replaced together with the values that it describes.
 import { join } from "node:path";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
@@ -54,14 +54,12 @@ export async function readChangedTables(memberDirectory: string): Promise<string
 export async function changedColumnProblems(
   { name, memberDirectory }: Pick<MemberSpec, "name" | "memberDirectory">,
   comparedTables: readonly string[],
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   const file = join(mariadbLayout(memberDirectory).datadir, LIST_FILE);
   const list = await orDiskFailure(readText(file));
-  const problems: SiteProblem[] = [];
+  const problems: Problem[] = [];
   if (list.kind !== "done")
-    problems.push(
-      warningProblem("CHECK_FAILED", `cannot read ${file}: ${list.failure.what}`, list.failure.next),
-    );
+    problems.push(warning("CHECK_FAILED", `cannot read ${file}: ${list.failure.what}`, list.failure.next));
   const listed = list.kind === "done" && list.value !== null ? list.value.trimEnd().split("\n") : [];
   const unlisted = comparedTables.filter((table) => !listed.some((column) => column.startsWith(`${table}.`)));
   const names = [...listed, ...unlisted];
@@ -72,11 +70,11 @@ export async function changedColumnProblems(
       : "";
   if (names.length > 0)
     problems.push(
-      warningProblem(
+      warning(
         "GENERATED_VALUES_DIFFER",
         `${name} has other values than ${source} in stored generated columns, for example after a write under another div_precision_increment or time zone: ${listSomeNames(names)}`,
         `if ${name} was the primary before, it may have the original values (docs/reference/engine-limits.md#original-values-after-a-mariadb-failover); while the primary has them, make these ordinary columns there (one ALTER TABLE … MODIFY per table, without their expressions), then run 'outlast reinitialise SITE --reason TEXT' for every replica, one at a time, before rows of a table without a primary key change again${dismissal}`,
       ),
     );
-  return problems.map((problem) => ({ ...problem, unverified: true }));
+  return problems.map((problem) => ({ ...problem, severity: "unknown" }));
 }

@@ -2,7 +2,7 @@
 // primary to the next. A primary records them in outlast.kept, with its binlog position. Its successor combines that
 // record with the later statements in its own binlog, corrects itself, and reports whatever remains unknown.
 import { basename } from "node:path";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { quoteMariadbIdentifier } from "../backup/base/column-values.ts";
@@ -259,16 +259,16 @@ export async function maintainHandover(
   return mapOutcome(await writeRecord(succession, routineVersion), () => messages.join("; ") || null);
 }
 
-export function handoverProblems(storedTexts: StoredTexts): SiteProblem[] {
+export function handoverProblems(storedTexts: StoredTexts): Problem[] {
   const [grants, events] = [
     storedNames(storedTexts, UNVERIFIED_GRANTS),
     storedNames(storedTexts, UNVERIFIED_EVENTS),
   ];
   const clear = (name: string) => `then run DELETE FROM outlast.kept WHERE name = '${name}'`;
-  const problems: SiteProblem[] = [];
+  const problems: Problem[] = [];
   if (grants.length > 0)
     problems.push(
-      warningProblem(
+      warning(
         "ROUTINE_GRANTS_UNVERIFIED",
         `a promotion may have changed the automatic EXECUTE and ALTER ROUTINE grants on new routines: ${listSomeNames(grants)}`,
         `check them with SHOW GRANTS and correct them on the primary, ${clear(UNVERIFIED_GRANTS)}`,
@@ -276,7 +276,7 @@ export function handoverProblems(storedTexts: StoredTexts): SiteProblem[] {
     );
   if (events.length > 0)
     problems.push(
-      warningProblem(
+      warning(
         "EVENTS_UNVERIFIED",
         `a promotion left scheduled events disabled: ${listSomeNames(events)}`,
         `enable those that should run with ALTER DEFINER = account EVENT name ENABLE on the primary, ${clear(UNVERIFIED_EVENTS)}`,

@@ -1,7 +1,7 @@
 // Checks that a primary can commit locally. A user's global lock (FLUSH TABLES WITH READ LOCK, BACKUP STAGE) blocks
 // every commit, but it is no failure of the site. While one is held, a synced file shows instead that the disk works.
 import { join } from "node:path";
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
@@ -14,11 +14,11 @@ import { mariadbLayout } from "../layout.ts";
 export interface LivenessCheck extends AsyncDisposable {
   /** The commit is not binlogged, so it waits for no standby. */
   commit(signal: AbortSignal): Promise<Outcome<unknown>>;
-  problems(): readonly SiteProblem[];
+  problems(): readonly Problem[];
 }
 
 const REPORT_AFTER_MS = 10_000;
-const LOCKED = blockingProblem(
+const LOCKED = failing(
   "WRITES_LOCKED",
   "a session holds a global lock, such as FLUSH TABLES WITH READ LOCK, so no write can commit",
   "wait for that session or end it; mariadb-dump needs no such lock with --single-transaction",

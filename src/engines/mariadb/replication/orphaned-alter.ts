@@ -5,11 +5,7 @@
 // Stopping the applier rolls the first phase back. That is safe even if the ALTER is not orphaned, because a COMMIT ALTER
 // without a first phase runs the whole statement. The applier is restarted only while the I/O thread runs, because a start
 // otherwise discards the relay log, which may have the only copy of acknowledged commits.
-import {
-  type SiteProblem,
-  unpromotableProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+import { type Problem, unpromotableProblem, warning } from "../../../core/problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
@@ -24,7 +20,7 @@ import { type MariadbStatus, queryMariadbStatus } from "../status/member.ts";
 export interface OrphanedAlterWatcher extends AsyncDisposable {
   /** Takes each status of the member, and restarts its applier in the background if necessary. */
   note(status: MariadbStatus): void;
-  problems(): readonly SiteProblem[];
+  problems(): readonly Problem[];
   /** Runs an action that may stop the I/O thread, which must not overlap with a restart of the applier. */
   exclusively<T>(signal: AbortSignal, action: () => Promise<Outcome<T>>): Promise<Outcome<T>>;
 }
@@ -54,7 +50,7 @@ const CANNOT_RESTART = unpromotableProblem(
   "run SHUTDOWN on this replica, which then restarts and fetches those transactions from the primary; if no other site has them, a failover needs --allow-data-loss",
 );
 const restartFailedProblem = (reason: string) =>
-  warningProblem(
+  warning(
     "CHECK_FAILED",
     `${BLOCKED}, and restarting it has failed: ${reason}`,
     "run STOP SLAVE SQL_THREAD and START SLAVE SQL_THREAD on this replica while it is connected to the primary",
@@ -68,7 +64,7 @@ export function watchOrphanedAlters(member: MemberSpec, clock: Clock): OrphanedA
   let restarting: Promise<void> | null = null;
   let actionCount = 0;
   let failure: string | null = null;
-  let problems: readonly SiteProblem[] = [];
+  let problems: readonly Problem[] = [];
 
   /** Does nothing if the I/O thread has stopped. A stopped applier is reported by `applierProblems`. */
   async function runUnlessDetached(text: string, signal: AbortSignal): Promise<Outcome<unknown>> {

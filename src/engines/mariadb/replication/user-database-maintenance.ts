@@ -1,7 +1,7 @@
 // Maintains a primary with user databases. It stores the settings for sites that have none yet, repairs the agent and
 // replication accounts, which a user may mistake for leftovers, and passes events and routine grants on to the next
 // primary (handover.ts).
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -64,7 +64,7 @@ export function startUserDatabaseMaintenance(
   );
   const repairStandbys: MaintenanceStep = (context, _storedTexts, version) =>
     routines.repairStandbys(context, version);
-  let inheritedProblems: readonly SiteProblem[] = [];
+  let inheritedProblems: readonly Problem[] = [];
 
   async function run(
     context: ActionContext,

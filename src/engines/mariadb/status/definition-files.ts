@@ -4,7 +4,7 @@
 // collation. Each new file is therefore synced as soon as it is seen, and an empty one is reported.
 import { constants, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileCtimeMs, listDirectory } from "../../../platform/runtime/files/files.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
@@ -13,7 +13,7 @@ import { listSomeNames } from "./unclonable-tables.ts";
 
 export interface DefinitionFileWatcher extends AsyncDisposable {
   /** Returns the result of the last scan, and starts another in the background if one is due. */
-  problems(isPrimary: boolean): readonly SiteProblem[];
+  problems(isPrimary: boolean): readonly Problem[];
 }
 
 const POLL_MS = 500;
@@ -87,7 +87,7 @@ export function watchDefinitionFiles(
       `${isPrimary ? "run 'outlast switchover', and then reinitialise this site" : `run 'outlast reinitialise ${member.name} --reason TEXT'`}; if every site is affected, see docs/reference/engine-limits.md#mariadb-replication`,
     );
   const scanProblem = (cause: string) =>
-    warningProblem(
+    warning(
       "CHECK_FAILED",
       `cannot sync the definitions of tables and databases: ${cause}`,
       "check the disk",

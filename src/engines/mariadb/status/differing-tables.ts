@@ -3,7 +3,7 @@
 // Once a replica with other values has been promoted, the row comparison (row-comparison.ts) finds it equal to the other replicas, and only the
 // former primary has the original values. So the tables are reported until an operator removes the notice, which outlasts a clone. Each member
 // also lists them in outlast.kept, so that a clone of the former primary keeps its data (../data/unique-values.ts).
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
@@ -43,7 +43,7 @@ export async function noteUnreviewedTables(memberDirectory: string, names: reado
 export async function unreviewedTableProblems(
   { name, memberDirectory }: Pick<MemberSpec, "name" | "memberDirectory">,
   pending: readonly string[],
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   const file = noticeFileOf(memberDirectory);
   const notice = await orDiskFailure(
     readNotice(memberDirectory).then((noted) => sortedSet([...noted, ...pending])),
@@ -51,13 +51,13 @@ export async function unreviewedTableProblems(
   if (notice.kind === "done" && notice.value.length === 0) return [];
   const problem =
     notice.kind === "done"
-      ? warningProblem(
+      ? warning(
           "DIVERGENT_WRITES_UNREVIEWED",
           `${name} has found that the primary may lack rows or generated values that a former primary had: ${listSomeNames(notice.value)}`,
           `copy the values that you need from the former primary, from its member-before-* directory if it has been cloned, or from a backup if the table has been altered or dropped since (docs/reference/engine-limits.md#original-values-after-a-mariadb-failover); once the primary has those that you want, remove ${file}`,
         )
-      : warningProblem("CHECK_FAILED", `cannot read ${file}: ${notice.failure.what}`, notice.failure.next);
-  return [{ ...problem, unverified: true }];
+      : warning("CHECK_FAILED", `cannot read ${file}: ${notice.failure.what}`, notice.failure.next);
+  return [{ ...problem, severity: "unknown" }];
 }
 
 /** Returns the tables that this member knows to differ, or to have differed, from a primary's. It may be stopped. */

@@ -6,7 +6,7 @@
 // keeps reporting it, because the former primary has the original values and no list. Its clones inherit the list, and
 // a comparison with it clears nothing that is on the list.
 import { join } from "node:path";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
@@ -40,7 +40,7 @@ export interface FormerlyGeneratedTables {
   isEmpty(): boolean;
   /** Reads the file without changing it, and returns the tables to report. `isUnsearched` keeps a failed search reported. */
   reload(isUnsearched: boolean): Promise<readonly string[]>;
-  problems(isPrimary: boolean): SiteProblem[];
+  problems(isPrimary: boolean): Problem[];
 }
 
 const existsQuery = (name: string): string =>
@@ -88,7 +88,7 @@ export function formerlyGeneratedTables(
   const { datadir } = mariadbLayout(memberDirectory);
   const file = join(datadir, LIST_FILE);
   let former: readonly string[] = [];
-  let failure: SiteProblem | null = null;
+  let failure: Problem | null = null;
   let searchFailure = { count: 0, cause: "" };
 
   function recordFailedSearch(cause: string): void {
@@ -124,7 +124,7 @@ export function formerlyGeneratedTables(
       } catch (cause) {
         if ((cause as NodeJS.ErrnoException).code === "ENOENT") return; // The data directory is being replaced.
         const { what, next } = diskFailure(cause);
-        failure = warningProblem("CHECK_FAILED", `cannot update ${file}: ${what}`, next);
+        failure = warning("CHECK_FAILED", `cannot update ${file}: ${what}`, next);
       }
     },
     async searchBinlog(search) {
@@ -151,14 +151,14 @@ export function formerlyGeneratedTables(
       return former;
     },
     problems(isPrimary) {
-      const problem = warningProblem(
+      const problem = warning(
         "GENERATED_VALUES_DIFFER",
         `${site} may still have other values than ${isPrimary ? "a former primary" : "the primary"} in tables that had stored generated columns and have not been compared since: ${listSomeNames(former)}`,
         isPrimary
           ? `to keep the original values, switch over to the former primary if it has not been cloned since, or, if it reports REPLICA_DIVERGED, copy the rows from it and remove ${file} here, and then reinitialise each site that still reports this; to keep those of ${site}, reinitialise every other site, then remove ${file} on every site`
           : `if the primary reports this too, follow its remedy; otherwise run 'outlast reinitialise ${site} --reason TEXT' before rows of a table without a primary key change again; if you made the columns virtual or dropped the tables, remove ${file} instead`,
       );
-      const unsearched = warningProblem(
+      const unsearched = warning(
         "CHECK_FAILED",
         `${site} cannot search its binlog for changed generated columns: ${searchFailure.cause}`,
         `if no stored generated column has been made an ordinary one lately, run FLUSH BINARY LOGS there and remove ${checkpointFileOf(memberDirectory)}; otherwise run 'outlast reinitialise ${site} --reason TEXT'`,
@@ -167,7 +167,7 @@ export function formerlyGeneratedTables(
         ...(former.length > 0 ? [problem] : []),
         ...(failure === null ? [] : [failure]),
         ...(searchFailure.count >= FAILED_SEARCHES_MAX ? [unsearched] : []),
-      ].map((each) => ({ ...each, unverified: true }));
+      ].map((each) => ({ ...each, severity: "unknown" }));
     },
   };
 }

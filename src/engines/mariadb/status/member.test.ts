@@ -205,5 +205,5 @@ test("a standby that is catching up is a problem only if it acknowledges", () =>
   const threads = [stream(5, "london"), stream(6, "rome", "joining")];
   assert.deepEqual(seen({ threads }).problems, []);
   const status = { ...primary.status, Rpl_semi_sync_master_clients: 2 };
-  assert.match(seen({ threads, status }).problems?.[0]?.cause ?? "", /^the replica rome, which is not/);
+  assert.match(seen({ threads, status }).problems?.[0]?.what ?? "", /^the replica rome, which is not/);
 });

@@ -1,6 +1,6 @@
 // Finds user tables with a non-transactional engine (MyISAM, Aria, MEMORY). They are not crash-safe, so no site is
 // guaranteed to have a complete copy. The same poll finds the tables that a clone cannot reproduce.
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { isExpendable } from "../../../core/plan/expendable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -26,7 +26,7 @@ export interface NonTransactionalTables {
   describeLosses(): readonly string[];
   /** For MemberObservation.unprotected. Null before the first poll. */
   unprotected(expendable: readonly string[]): readonly string[] | null;
-  problems(): readonly SiteProblem[];
+  problems(): readonly Problem[];
 }
 
 interface TableRow {
@@ -45,11 +45,11 @@ export const describeNonTransactional = (tables: readonly TableRow[]): readonly 
 ];
 
 /** The first use of a MEMORY table after a start writes to the server's own binlog, even on a replica. */
-function memoryTableProblems(tables: readonly TableRow[]): SiteProblem[] {
+function memoryTableProblems(tables: readonly TableRow[]): Problem[] {
   const names = tables.filter(({ engine }) => engine === "MEMORY").map(({ name }) => name);
   if (names.length === 0) return [];
   return [
-    blockingProblem(
+    failing(
       "TABLE_NOT_REPLICABLE",
       `MEMORY tables stop replication on any replica that restarts: ${listSomeNames(names)}`,
       "run ALTER TABLE … ENGINE=InnoDB for each on the primary, then reinitialise any replica that has stopped",
@@ -59,7 +59,7 @@ function memoryTableProblems(tables: readonly TableRow[]): SiteProblem[] {
 
 export function watchNonTransactionalTables(clock: Clock): NonTransactionalTables {
   let tables: readonly TableRow[] | null = null;
-  let unclonable: readonly SiteProblem[] = [];
+  let unclonable: readonly Problem[] = [];
   let nextPollMs = Number.NEGATIVE_INFINITY;
   return {
     async poll(connections, signal) {

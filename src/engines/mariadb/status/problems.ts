@@ -1,11 +1,11 @@
 // Derives the problems that a MariaDB member's status shows, each with its remedy. Pure.
 import {
-  blockingProblem,
+  failing,
   impairmentProblem,
-  type SiteProblem,
+  type Problem,
   unpromotableProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+  warning,
+} from "../../../core/problem.ts";
 import { binlogResetProblem } from "../../shared/binlog-reset.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { standbyOfAccount } from "../layout.ts";
@@ -40,7 +40,7 @@ export const applierStartAdvice = ({ slave }: Pick<ReplicationStatus, "slave">):
     : "run START SLAVE SQL_THREAD on this replica, without STOP SLAVE or a restart, which lose the relay log";
 
 /** An applier that has failed is reported as the observation's `replicationError` instead. */
-export function applierProblems(status: ReplicationStatus): SiteProblem[] {
+export function applierProblems(status: ReplicationStatus): Problem[] {
   if (!isApplierStopped(status) || status.slave?.Last_SQL_Errno !== 0) return [];
   const remedy = applierStartAdvice(status);
   return [unpromotableProblem("REPLICATION_STOPPED", "the replica's SQL thread is stopped", remedy)];
@@ -54,7 +54,7 @@ export const isReplicationSwitchedOff = (status: ReplicationStatus): boolean =>
   status.slave.Slave_IO_Running === "No" &&
   !isApplierStopped(status);
 
-export const REPLICATION_SWITCHED_OFF = blockingProblem(
+export const REPLICATION_SWITCHED_OFF = failing(
   "REPLICATION_STOPPED",
   "both replication threads are stopped, so this replica receives nothing and a failover cannot use it",
   "run START SLAVE on this replica, even if the primary is down",
@@ -64,7 +64,7 @@ export const REPLICATION_SWITCHED_OFF = blockingProblem(
  * MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. Besides a
  * user's own replica, that can be a standby that is still catching up, on which a user has enabled acknowledgements.
  */
-export function foreignReplicaProblems(status: ReplicationStatus, sites: readonly string[]): SiteProblem[] {
+export function foreignReplicaProblems(status: ReplicationStatus, sites: readonly string[]): Problem[] {
   const streams = (status.threads ?? []).filter(({ command }) => command === "Binlog Dump");
   const siteOf = (account: string) => sites.find((site) => site === standbyOfAccount(account)?.name);
   const uncounted = streams.filter(
@@ -82,7 +82,7 @@ export function foreignReplicaProblems(status: ReplicationStatus, sites: readonl
       : `the replica ${siteOf(account)}, which is not a synchronous standby,`,
   );
   return [
-    blockingProblem(
+    failing(
       "ACKNOWLEDGEMENT_FOREIGN",
       `${[...new Set(suspects)].join(" or ")} acknowledges commits, so a failover may lose them and needs --allow-data-loss`,
       "on that replica, set rpl_semi_sync_slave_enabled = OFF, then run STOP SLAVE IO_THREAD and START SLAVE IO_THREAD",
@@ -100,7 +100,7 @@ const POSITION_REJECTED = /requested to start from GTID (\d+-\d+-\d+), which is 
 const POSITION_SKIPPED = /binlog on the master is missing the GTID/;
 
 /** Reports a replica whose data or position is not a prefix of the primary's. */
-export function divergenceProblems(status: ReplicaStatus, site: string): SiteProblem[] {
+export function divergenceProblems(status: ReplicaStatus, site: string): Problem[] {
   const list = (gtids: readonly Gtid[]) => gtids.map(gtidText).join(", ");
   const reinitialise = `run 'outlast reinitialise ${site} --reason TEXT'`;
   const problem = (cause: string, remedy: string) => [unpromotableProblem("REPLICA_DIVERGED", cause, remedy)];
@@ -159,15 +159,15 @@ export function binlogResetFrom({
   return gtidSequenceOf(written) < highest ? highest : null;
 }
 
-export function binlogResetProblems(positions: PrimaryPositions): SiteProblem[] {
+export function binlogResetProblems(positions: PrimaryPositions): Problem[] {
   const resetFrom = binlogResetFrom(positions);
   return resetFrom === null ? [] : [binlogResetProblem(resetFrom)];
 }
 
 /** Outlast neither moves a named connection to the next primary nor restarts it. */
-export const namedConnectionProblems = ({ overrides }: ReplicaStatus): SiteProblem[] =>
+export const namedConnectionProblems = ({ overrides }: ReplicaStatus): Problem[] =>
   (overrides?.namedConnections ?? []).map((name) =>
-    warningProblem(
+    warning(
       "REPLICATION_SOURCE_FOREIGN",
       `the replication connection '${name}' is not managed by Outlast, and no other site continues it after a failover or switchover`,
       `run STOP SLAVE '${name}' and RESET SLAVE '${name}' ALL, or recreate the connection on each new primary`,
@@ -179,11 +179,11 @@ export const binlogFormatProblems = ({
   binlogFormat = "ROW",
 }: {
   readonly binlogFormat?: string | undefined;
-}): SiteProblem[] =>
+}): Problem[] =>
   binlogFormat === "ROW"
     ? []
     : [
-        blockingProblem(
+        failing(
           "BINLOG_FORMAT_UNSAFE",
           `binlog_format has been changed to ${binlogFormat}, so the replicas' data may come to differ from this site's`,
           "run SET GLOBAL binlog_format = ROW, and reconnect the sessions that were opened since the change",
@@ -195,10 +195,10 @@ export const typeConversionProblems = ({
   typeConversions = "",
 }: {
   readonly typeConversions?: string | undefined;
-}): SiteProblem[] =>
+}): Problem[] =>
   typeConversions.split(",").includes("ALL_LOSSY")
     ? [
-        blockingProblem(
+        failing(
           "REPLICATION_SETTING_UNSAFE",
           "slave_type_conversions includes ALL_LOSSY, so this replica truncates values instead of stopping if a column's type differs from the primary's",
           "run SET GLOBAL slave_type_conversions = '' on this replica",
@@ -207,11 +207,11 @@ export const typeConversionProblems = ({
     : [];
 
 /** A replica that does not sync its logs acknowledges commits that are not on its disk. */
-export const durabilityProblems = ({ durable }: { readonly durable: boolean }): SiteProblem[] =>
+export const durabilityProblems = ({ durable }: { readonly durable: boolean }): Problem[] =>
   durable
     ? []
     : [
-        blockingProblem(
+        failing(
           "REPLICATION_SETTING_UNSAFE",
           "sync_relay_log, sync_binlog or innodb_flush_log_at_trx_commit is not 1, so this replica can lose commits that it has acknowledged or applied",
           "run SET GLOBAL sync_relay_log = 1, sync_binlog = 1, innodb_flush_log_at_trx_commit = 1 on this replica",
@@ -225,12 +225,12 @@ export const acknowledgementProblems = ({
 }: {
   readonly acknowledges?: boolean | undefined;
   readonly slave: { readonly Master_User?: string | undefined; readonly Slave_IO_Running: string } | null;
-}): SiteProblem[] =>
+}): Problem[] =>
   acknowledges === false &&
   slave?.Slave_IO_Running === "Yes" &&
   standbyOfAccount(slave.Master_User ?? "")?.counts === true
     ? [
-        blockingProblem(
+        failing(
           "ACKNOWLEDGEMENT_FOREIGN",
           "this replica is connected as a synchronous standby, but rpl_semi_sync_slave_enabled is OFF, so it acknowledges no commit",
           "on this replica, set rpl_semi_sync_slave_enabled = ON, then run STOP SLAVE IO_THREAD and START SLAVE IO_THREAD",

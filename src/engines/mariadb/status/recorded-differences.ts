@@ -4,7 +4,7 @@
 // The file is in the data directory, so a clone replaces it together with the rows that it describes.
 import { join } from "node:path";
 import * as z from "zod";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { fileSize, readText, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
@@ -25,7 +25,7 @@ export interface DifferencesFile {
   load(): Promise<void>;
   /** Call it after each change. It leaves a file alone that has not been loaded. */
   save(): Promise<void>;
-  problems(): SiteProblem[];
+  problems(): Problem[];
 }
 
 const columnsSchema = z.array(z.object({ name: z.string(), type: z.string(), isGenerated: z.boolean() }));
@@ -102,8 +102,8 @@ export function differencesFile(memberDirectory: string, differences: Difference
     },
     problems() {
       if (failure === null) return [];
-      const problem = warningProblem("CHECK_FAILED", `cannot use ${file}: ${failure.what}`, failure.next);
-      return [{ ...problem, unverified: true }];
+      const problem = warning("CHECK_FAILED", `cannot use ${file}: ${failure.what}`, failure.next);
+      return [{ ...problem, severity: "unknown" }];
     },
   };
 }

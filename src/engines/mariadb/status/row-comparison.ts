@@ -11,7 +11,7 @@
 //
 // A table with stored generated columns is compared twice: first without them, then with them. A replica may compute those
 // columns itself, so a difference in them alone is no divergence, and it must not end the search for one.
-import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -70,7 +70,7 @@ import { type TableResult, type UncomparedTables, uncomparedTables } from "./unc
 
 export interface RowComparison extends AsyncDisposable {
   /** Returns what has been found, and compares with `leader` from now on. Null means that the member has no source. */
-  problems(leader: string | null): Promise<readonly SiteProblem[]>;
+  problems(leader: string | null): Promise<readonly Problem[]>;
   /** Returns the DATABASE.TABLE names that differ only in stored generated columns, which `problems` leaves out. */
   tablesWithChangedGeneratedValues(): readonly string[];
 }
@@ -403,7 +403,7 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       `copy any rows that only ${member.name} has to a file, then run 'outlast reinitialise ${member.name} --reason TEXT', which sets the old data aside`,
     );
   const failureProblem = (cause: string) =>
-    warningProblem("CHECK_FAILED", `cannot compare rows with the primary: ${cause}`, "reload the agent");
+    warning("CHECK_FAILED", `cannot compare rows with the primary: ${cause}`, "reload the agent");
 
   return {
     async problems(leader) {

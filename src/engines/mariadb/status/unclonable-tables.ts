@@ -1,5 +1,5 @@
 // Finds the user tables that a clone cannot reproduce exactly (../data/clone-snapshot.ts).
-import { blockingProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem, warning } from "../../../core/problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { type GeneratedColumn, mayDependOnZone } from "../backup/base/table-rows.ts";
 import { zoneMismatchQuery } from "../backup/base/unsupported-tables.ts";
@@ -30,7 +30,7 @@ const namesOf = (columns: readonly Column[]): string =>
 export async function findUnclonableTables(
   connections: MariadbPool,
   signal: AbortSignal,
-): Promise<Outcome<readonly SiteProblem[]>> {
+): Promise<Outcome<readonly Problem[]>> {
   const result = await connections.query({ text: COLUMNS_SQL, readOnly: true }, signal);
   if (result.kind !== "done") return result;
   const columns = result.value as unknown as readonly Column[];
@@ -54,42 +54,38 @@ export async function findUnclonableTables(
   return done([
     ...externalProblems(external.value.map(({ name }) => String(name))),
     ...versionedProblems(versioned),
-    ...zonedProblems(differing, blockingProblem, "have values that were written in another time zone"),
+    ...zonedProblems(differing, failing, "have values that were written in another time zone"),
     ...zonedProblems(
       zoneDependent.filter((column) => !differing.includes(column)),
-      warningProblem,
+      warning,
       "may depend on the writer's time zone",
     ),
   ]);
 }
 
-const externalProblems = (tables: readonly string[]): SiteProblem[] =>
+const externalProblems = (tables: readonly string[]): Problem[] =>
   tables.length === 0
     ? []
     : [
-        warningProblem(
+        warning(
           "TABLE_NOT_REPLICABLE",
           `a cloned replica ignores DATA DIRECTORY, and stores these tables in its own data directory: ${listSomeNames(tables)}`,
           "keep enough space there on every site, or copy each into a table without that option and drop it",
         ),
       ];
 
-const versionedProblems = (columns: readonly Column[]): SiteProblem[] =>
+const versionedProblems = (columns: readonly Column[]): Problem[] =>
   columns.length === 0
     ? []
     : [
-        blockingProblem(
+        failing(
           "TABLE_NOT_REPLICABLE",
           `a cloned replica gets only the current rows of tables that are system-versioned by transaction ID, without their history: ${listSomeNames(columns.map(tableOf))}`,
           "on the primary, copy each into a table that is versioned by timestamp or not at all (CREATE TABLE … AS SELECT), then drop it",
         ),
       ];
 
-const zonedProblems = (
-  columns: readonly Column[],
-  problem: typeof warningProblem,
-  reason: string,
-): SiteProblem[] =>
+const zonedProblems = (columns: readonly Column[], problem: typeof warning, reason: string): Problem[] =>
   columns.length === 0
     ? []
     : [

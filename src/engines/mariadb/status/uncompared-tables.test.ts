@@ -10,7 +10,7 @@ const STORED = [
 ];
 const NAMES = new Set(STORED.map(({ table }) => `app.${table}`));
 const namesIn = (tables: ReturnType<typeof uncomparedTables>) =>
-  tables.problems("b").flatMap(({ cause }) => cause.match(/(?<=app\.)\w+/g));
+  tables.problems("b").flatMap(({ what }) => what.match(/(?<=app\.)\w+/g));
 
 test("a table that keeps changing is reported after five passes, if the replica computes its values again", () => {
   const tables = uncomparedTables();

@@ -1,6 +1,6 @@
 // Remembers the tables that the row comparison (row-comparison.ts) could not compare, although a replica may compute their stored
 // generated columns with another result. Other tables differ only after an operator's write, but these can differ after any client's. Pure.
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, unverified, warning } from "../../../core/problem.ts";
 import { hasWriteRisk, type StoredTable } from "../backup/base/stored-tables.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 
@@ -27,17 +27,15 @@ export interface UncomparedTables {
   names(): string[];
   /** No table can be compared while the replica lags, cannot reach the primary, or runs another release series than the primary. */
   recordAttempt(hasCaughtUp: boolean): void;
-  problems(site: string): SiteProblem[];
+  problems(site: string): Problem[];
 }
 
-const unlistedProblem = (site: string): SiteProblem => ({
-  ...warningProblem(
+const unlistedProblem = (site: string): Problem =>
+  unverified(
     "CHECK_FAILED",
     `${site} cannot list its stored generated columns`,
     "check that a query of information_schema.COLUMNS there ends within a minute",
-  ),
-  unverified: true,
-});
+  );
 
 export function uncomparedTables(): UncomparedTables {
   /** For each table at risk, the number of consecutive passes that did not compare all of it. */
@@ -79,12 +77,12 @@ export function uncomparedTables(): UncomparedTables {
         )
         .map(([name]) => name);
       if (names.length === 0) return [];
-      const problem = warningProblem(
+      const problem = warning(
         "GENERATED_VALUES_DIFFER",
         `${site} may have other values than the primary in stored generated columns, and cannot compare ${isLagging ? "any table while it lags, cannot query the primary or runs another release series" : "tables that are not InnoDB, are large without a usable primary key, or keep changing"}: ${listSomeNames(names.toSorted())}`,
         "remove that obstacle, or make those columns virtual on the primary; if you make them ordinary ones, reinitialise every replica before rows of a table without a primary key change again (docs/reference/engine-limits.md#stored-generated-columns)",
       );
-      return [{ ...problem, unverified: true }];
+      return [{ ...problem, severity: "unknown" }];
     },
   };
 }

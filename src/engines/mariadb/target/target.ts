@@ -1,5 +1,6 @@
 // Measures any MySQL-protocol server from outside: MySQL, MariaDB, Galera, TiDB or Aurora, with or without a proxy.
 // Each operation is one statement in its own transaction, sent once.
+import { withOwnConnection } from "../../shared/own-connection.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Failure, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { MeasurementTarget, TargetOptions, TestConnection } from "../../contracts/engine.ts";
@@ -114,17 +115,7 @@ export async function openMysqlTarget(options: TargetOptions): Promise<Measureme
 
   const open = (signal: AbortSignal) => dialer.first(signal, dial);
 
-  /** Runs an infrequent request on a connection of its own. */
-  async function withConnection<T>(
-    signal: AbortSignal,
-    use: (client: MysqlConnection) => Promise<Outcome<T>>,
-  ): Promise<Outcome<T>> {
-    const opened = await open(signal);
-    if (opened.kind !== "done") return opened;
-    const result = await use(opened.value);
-    closeMysqlConnection(opened.value);
-    return result;
-  }
+  const withConnection = withOwnConnection(open, closeMysqlConnection);
 
   async function missingPrivilegeFailure(
     client: MysqlConnection,

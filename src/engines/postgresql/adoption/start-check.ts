@@ -2,7 +2,7 @@
 // write is put into a scratch directory and tried there, so no login is needed and the server may be running or stopped.
 import { chmod, mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
 import { removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
@@ -25,7 +25,7 @@ async function settingsProblems(
   { installed, data }: ServerToCheck,
   member: MemberSpec,
   signal: AbortSignal,
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   await writeManagedSettings(member, { primaryAddress: null, acknowledgement: { count: 0, members: [] } });
   const removed = autoConfConflicts(data.autoConf);
   const keptLines = data.autoConf.split("\n").filter((line) => !removed.includes(line));
@@ -36,11 +36,7 @@ async function settingsProblems(
   if (result.kind === "done") return [];
   const cause = `the server would not start or replicate under Outlast: ${result.failure.what}`;
   return [
-    blockingProblem(
-      "CONFIGURATION_INVALID",
-      cause,
-      "correct that setting; the server does not need to be restarted",
-    ),
+    failing("CONFIGURATION_INVALID", cause, "correct that setting; the server does not need to be restarted"),
   ];
 }
 
@@ -52,7 +48,7 @@ async function accessProblems(
   { installed, data, server }: ServerToCheck,
   scratch: string,
   signal: AbortSignal,
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   await createScratchData(scratch, data.path, await foreignOwner(data.path));
   await writeFileAtomic(join(scratch, "postgresql.conf"), "");
   const settings = settingArguments({
@@ -76,7 +72,7 @@ async function accessProblems(
   const rejected = /^FATAL: +could not load /m.test(stderr);
   if (!rejected)
     return [
-      blockingProblem(
+      failing(
         "CHECK_FAILED",
         `${server.hbaFile} cannot be checked: ${testStartLogMessages(stderr)}`,
         "fix the reported problem",
@@ -87,11 +83,11 @@ async function accessProblems(
     .filter(([, message]) => message?.startsWith("hostssl record cannot match") !== true)
     .map(([, message, line]) => `${line}: ${message}`);
   const cause = `PostgreSQL rejects ${server.hbaFile} and would not start again (${errors.join("; ") || testStartLogMessages(stderr)})`;
-  return [blockingProblem("ACCESS_RULES_INVALID", cause, `correct ${server.hbaFile}`)];
+  return [failing("ACCESS_RULES_INVALID", cause, `correct ${server.hbaFile}`)];
 }
 
 /** Throws OutlastError if a program cannot be run. */
-export async function findStartProblems(checked: ServerToCheck, signal: AbortSignal): Promise<SiteProblem[]> {
+export async function findStartProblems(checked: ServerToCheck, signal: AbortSignal): Promise<Problem[]> {
   const { site, agentDirectory, members, data, server } = checked;
   // The server's user is known to have access here, which TMPDIR need not allow.
   const scratch = await mkdtemp(join(await nearestExistingDirectory(agentDirectory), ".outlast-trial-"));

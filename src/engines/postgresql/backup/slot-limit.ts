@@ -3,14 +3,14 @@
 //
 // The archiver's slot is replaced by one that reserves no WAL. That slot records the release for `status`, until the archiver creates
 // its own again (slots.ts).
-import { warningProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { ARCHIVER_SLOT, BASE_BACKUP_SLOT_PREFIX } from "./slot-names.ts";
 
 /** Also true after PostgreSQL has invalidated the slot. */
 export const IS_ARCHIVER_SLOT_RELEASED_SQL = `EXISTS (SELECT FROM pg_replication_slots
   WHERE slot_name = '${ARCHIVER_SLOT}' AND (restart_lsn IS NULL OR wal_status = 'lost'))`;
 
-export const ARCHIVER_SLOT_RELEASED: SiteProblem = warningProblem(
+export const ARCHIVER_SLOT_RELEASED: Problem = warning(
   "BACKUP_SLOT_RELEASED",
   `WAL archiving fell behind, and the replication slot ${ARCHIVER_SLOT} was released to protect the disk. The server removes WAL that is not archived, which leaves a gap in point-in-time recovery`,
   `start the backup scheduler or read its log; after a gap, it takes a new base backup by itself. If you no longer take backups, run SELECT pg_drop_replication_slot('${ARCHIVER_SLOT}')`,

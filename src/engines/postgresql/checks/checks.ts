@@ -4,12 +4,7 @@ import { join } from "node:path";
 import { X509Certificate } from "node:crypto";
 import { familyOf, hostPrefix } from "../../../platform/protocols/ip-address.ts";
 import type { Outcome } from "../../../core/outcome.ts";
-import {
-  blockingProblem,
-  impairmentProblem,
-  type SiteProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+import { failing, impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
@@ -70,13 +65,13 @@ const PEER_FACTS = `SELECT pg_is_in_recovery() AS standby, ${ACCESS_RULES_SQL}::
 
 const RESTORE_ROLE = `as a superuser on the primary, run ALTER ROLE ${AGENT_ROLE} SUPERUSER REPLICATION LOGIN (CREATE ROLE, if it was dropped)`;
 
-const AWAITS_ADOPTED_PRIMARY = blockingProblem(
+const AWAITS_ADOPTED_PRIMARY = failing(
   "AGENT_ROLE_UNUSABLE",
   `this adopted standby has not received the role ${AGENT_ROLE} from the primary yet`,
   "run 'outlast adopt' on the primary, which creates the role, and start its agent; do not create the role yourself",
 );
 
-const examined = (problem: SiteProblem): SiteCheckResult => ({
+const examined = (problem: Problem): SiteCheckResult => ({
   kind: "examined",
   problems: [problem],
   writeError: null,
@@ -100,14 +95,10 @@ function notExamined(
   if (code === TOO_MANY_CONNECTIONS) return examined(connectionsExhausted(isPrimary));
   if (isLoginRefused(code) || code === INSUFFICIENT_PRIVILEGE)
     return examined(
-      blockingProblem(
-        "AGENT_ROLE_UNUSABLE",
-        `the role ${AGENT_ROLE} cannot be used: ${failure.what}`,
-        RESTORE_ROLE,
-      ),
+      failing("AGENT_ROLE_UNUSABLE", `the role ${AGENT_ROLE} cannot be used: ${failure.what}`, RESTORE_ROLE),
     );
   return examined(
-    (code === UNDEFINED_FILE ? impairmentProblem : blockingProblem)(
+    (code === UNDEFINED_FILE ? impairmentProblem : failing)(
       "NEW_CONNECTION_FAILS",
       `a new connection fails: ${failure.what}`,
       "look for the cause in PostgreSQL's log (member.log in the agent's directory)",
@@ -163,7 +154,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     const writeError = isStorageError(serverErrorOf(written)) ? failureMessage : null;
     if (failureMessage !== null && writeError === null)
       problems.push(
-        blockingProblem(
+        failing(
           "WRITE_PROBE_FAILS",
           `a test write fails: ${failureMessage}`,
           `if the error is about the table write_probe in the database ${OUTLAST_DATABASE}, drop that table; Outlast creates it again`,
@@ -193,7 +184,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
       await connection.query({ text: releaseBackupSlotSql(name) }, signal);
   }
 
-  async function accessProblems(primary: string, peerRules: readonly AccessRule[]): Promise<SiteProblem[]> {
+  async function accessProblems(primary: string, peerRules: readonly AccessRule[]): Promise<Problem[]> {
     // A former primary rejects clients until it follows the new one, and a promotion would end that too.
     if (lastFacts?.inRecovery !== true || lastFacts.isDraining) return [];
     const family = familyOf(member.address);
@@ -205,7 +196,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     const rule = missing.find((each) => !isOfSite(each)) ?? missing[0];
     if (rule !== undefined)
       return [
-        (isOfSite(rule) ? warningProblem : blockingProblem)(
+        (isOfSite(rule) ? warning : failing)(
           "ACCESS_RULES_DIFFER",
           `after a failover this site would refuse clients that ${primary} admits by the pg_hba.conf rule "${rule}"`,
           `give ${await accessFile()} the same rules as on ${primary}`,
@@ -213,7 +204,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
       ];
     if (extra === undefined) return [];
     return [
-      warningProblem(
+      warning(
         "ACCESS_RULES_DIFFER",
         `the primary ${primary} refuses clients that this site admits by the pg_hba.conf rule "${extra}"`,
         "give all sites the same rules",
@@ -242,7 +233,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     if (code === TOO_MANY_CONNECTIONS || code === INSUFFICIENT_PRIVILEGE)
       return { kind: "answered", problems: [] };
     if (!isLoginRefused(code)) return { kind: "unreachable", cause: reply.failure.what };
-    const problem = blockingProblem(
+    const problem = failing(
       "PEER_LOGIN_FAILS",
       `the role ${AGENT_ROLE} cannot log in at ${peer.name}: ${reply.failure.what}`,
       `the primary's agent restores the password within seconds; if the problem persists, ${RESTORE_ROLE}`,
@@ -274,12 +265,9 @@ function createRestartCheck(installed: EngineInstallation, member: MemberSpec, c
   let cached: {
     readonly settings: string;
     readonly untilMs: number;
-    readonly problems: readonly SiteProblem[];
+    readonly problems: readonly Problem[];
   } | null = null;
-  return async (
-    startup: ServerFacts["startup"] | null,
-    signal: AbortSignal,
-  ): Promise<readonly SiteProblem[]> => {
+  return async (startup: ServerFacts["startup"] | null, signal: AbortSignal): Promise<readonly Problem[]> => {
     if (member.hasUserDatabases !== true || startup === null || startup.settings === "") return [];
     const { settings, ...running } = startup;
     if (cached?.settings === settings && clock.nowMs() < cached.untilMs) return cached.problems;
@@ -289,7 +277,7 @@ function createRestartCheck(installed: EngineInstallation, member: MemberSpec, c
       result.kind === "done"
         ? []
         : [
-            blockingProblem(
+            failing(
               "CONFIGURATION_INVALID",
               `PostgreSQL would not start again: ${result.failure.what}`,
               "correct that setting",
@@ -325,16 +313,12 @@ async function tlsProblems(
   connection: PostgresqlPool,
   { memberDirectory }: Pick<MemberSpec, "memberDirectory">,
   signal: AbortSignal,
-): Promise<SiteProblem[]> {
+): Promise<Problem[]> {
   const reply = await connection.query({ text: TLS_FILES, readOnly: true }, signal);
   if (reply.kind !== "done") {
     const cause = `PostgreSQL cannot read a TLS file, and would not start again: ${reply.failure.what}`;
     return [
-      blockingProblem(
-        "SERVER_FILE_MISSING",
-        cause,
-        "restore the file, and make it readable by the server's user",
-      ),
+      failing("SERVER_FILE_MISSING", cause, "restore the file, and make it readable by the server's user"),
     ];
   }
   const row = reply.value.find(({ certificate }) => certificate === true);
@@ -343,9 +327,7 @@ async function tlsProblems(
   const reason = invalidReason(row["content"] as Buffer, new Date(Number(row["now"])));
   if (reason === null) return [];
   const cause = `PostgreSQL's TLS certificate ${String(row["file"])} ${reason}`;
-  return [
-    blockingProblem("SERVER_CERTIFICATE_INVALID", cause, "replace the file, then run 'outlast reload'"),
-  ];
+  return [failing("SERVER_CERTIFICATE_INVALID", cause, "replace the file, then run 'outlast reload'")];
 }
 
 // Probes a primary with a write that needs new disk space. WAL alone does not, because PostgreSQL recycles segments, so

@@ -2,7 +2,7 @@
 //
 // Replication copies the catalogs, but not what they refer to on the host: locales, libraries and directories.
 import * as z from "zod";
-import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import { OUTLAST_DATABASE } from "../layout.ts";
 
 /** A connection limit of -2 marks a database whose DROP DATABASE was interrupted. */
@@ -87,19 +87,19 @@ export type DatabaseFacts = z.infer<typeof databaseFacts>;
 export const compareWithCollationsSql = (collations: readonly string[]): string =>
   `SELECT ARRAY[${collations.map((name) => `'a' < 'b' COLLATE ${name}`).join(", ")}]`;
 
-export const unusableDatabaseProblem = (cause: string): SiteProblem =>
+export const unusableDatabaseProblem = (cause: string): Problem =>
   impairmentProblem(
     "DATABASE_UNUSABLE",
     cause,
     "install the missing locale or library on this site, or restore the missing directory; PostgreSQL may need 'outlast restart' to see a new locale",
   );
 
-export const tablespaceProblems = ({ missingTablespaces }: DatabaseList): SiteProblem[] =>
+export const tablespaceProblems = ({ missingTablespaces }: DatabaseList): Problem[] =>
   missingTablespaces.map((name) =>
     unusableDatabaseProblem(`the directory of tablespace ${name} is missing or empty`),
   );
 
-export function databaseProblems(database: string, facts: DatabaseFacts): SiteProblem[] {
+export function databaseProblems(database: string, facts: DatabaseFacts): Problem[] {
   const libraries = facts.missingLibraries.map(({ extension, library }) =>
     unusableDatabaseProblem(
       `database ${database} uses the extension ${extension}, whose library ${library} is not installed`,
@@ -115,7 +115,7 @@ export function databaseProblems(database: string, facts: DatabaseFacts): SitePr
 function collationWarning(
   database: string,
   { inRecovery, quotedName, changed, indexes, partitionedTables }: DatabaseFacts,
-): SiteProblem {
+): Problem {
   const versions = changed.map(
     ({ name, recorded, actual }) =>
       `${name === null ? "the default collation" : `collation ${name}`} has version ${actual} here, but the data was sorted with ${recorded}`,
@@ -145,10 +145,10 @@ function collationWarning(
           `; rows can be in the wrong partition of these tables: ${partitionedTables.slice(0, NAMED_MAX).join(", ")}${partitionedTables.length > NAMED_MAX ? " and more" : ""}`,
           "reload the partitioned tables (pg_dump --load-via-partition-root), and ",
         ];
-  const problem = warningProblem(
+  const problem = warning(
     "COLLATION_VERSION_DIFFERS",
     `in database ${database}, ${versions.join(", and ")}; ${affected}${misplaced}`,
     `${inRecovery ? "install the same C library and ICU versions as on the primary, or after promoting this site " : ""}${reload}run ${rebuild}${refresh} in that database`,
   );
-  return indexes === null && partitionedTables === null ? problem : { ...problem, unverified: true };
+  return indexes === null && partitionedTables === null ? problem : { ...problem, severity: "unknown" };
 }

@@ -2,7 +2,7 @@
 //
 // A connection costs the server about as much as all other checks together. A database is therefore opened when it is new
 // or altered, after a restart, and otherwise in turn, one per run.
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, isFailing, type Problem } from "../../../core/problem.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { DatabaseChecks, MemberSpec } from "../../contracts/engine.ts";
@@ -31,11 +31,11 @@ interface Subject {
   /** Changes if an earlier result no longer applies. */
   readonly key: string;
   /** Resolves to null if the check was inconclusive. */
-  readonly check: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+  readonly check: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
 }
 
 interface SubjectState {
-  readonly problems: readonly SiteProblem[] | null;
+  readonly problems: readonly Problem[] | null;
   readonly dueAtMs: number;
   /** Consecutive attempts that timed out. */
   readonly timeouts: number;
@@ -66,19 +66,18 @@ const PERMISSION_DENIED = "42501";
 const NO_SUCH_DATABASE = "3D000";
 const SQL_STATE = /^(?=.*\d)[0-9A-Z]{5}$/;
 
-const NOT_ALL_CHECKED = blockingProblem(
+const NOT_ALL_CHECKED = failing(
   "CHECK_FAILED",
   "not every database has been opened at this site yet",
   "try again once 'outlast status' is healthy",
 );
 
-const isUnusable = (problems: readonly SiteProblem[] | null): boolean =>
-  problems?.some(({ severity }) => severity === "blocking") === true;
+const isUnusable = (problems: readonly Problem[] | null): boolean => problems?.some(isFailing) === true;
 
 function failureProblems(
   subject: string,
   outcome: Exclude<Outcome<unknown>, { kind: "done" }>,
-): SiteProblem[] | null {
+): Problem[] | null {
   const { code = "", detail } = serverErrorOf(outcome);
   const isUnreadable = code === PERMISSION_DENIED && outcome.failure.code === "NO_CONNECTION";
   if (!SQL_STATE.test(code) || (INCONCLUSIVE.test(code) && !isUnreadable)) return null;
@@ -94,7 +93,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   let states = new Map<string, SubjectState>();
   let checkedProcess: string | null = null;
 
-  async function checkDatabase(name: string, signal: AbortSignal): Promise<SiteProblem[] | null> {
+  async function checkDatabase(name: string, signal: AbortSignal): Promise<Problem[] | null> {
     const options = sessionSettings(databaseListing?.hasLoginTriggers === true);
     await using connection = startDatabasePool(member, name, options);
     const query = (text: string) => connection.query({ text, readOnly: true }, signal);
@@ -171,7 +170,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     return subjects.filter((each) => dueAtMs(each) <= timeMs).toSorted((a, b) => dueAtMs(a) - dueAtMs(b));
   }
 
-  function findings(): { readonly problems: readonly SiteProblem[]; readonly isComplete: boolean } {
+  function findings(): { readonly problems: readonly Problem[]; readonly isComplete: boolean } {
     if (databaseListing === null) return { problems: [], isComplete: false };
     const keys = new Set(subjectsOf(databaseListing).map(({ key }) => key));
     states = new Map([...states].filter(([key]) => keys.has(key)));

@@ -5,7 +5,7 @@ import { failoverSlotProblems, type SlotCopies } from "./failover-slots.ts";
 const copy = { name: "audit", isSynced: true, isTemporary: false, invalidatedBy: null };
 const found = (slots: SlotCopies["slots"], isConfigured = true) =>
   failoverSlotProblems("new-york", ["audit"], { isConfigured, slots })
-    .map(({ cause, remedy }) => `${cause}; ${remedy}`)
+    .map(({ what, next }) => `${what}; ${next}`)
     .join("\n");
 
 test("only a synchronised, persistent and valid copy of a slot survives a promotion", () => {

@@ -1,7 +1,7 @@
 // Compares a standby's replication slots with the failover slots of its primary (docs/how-to/operate.md). The primary's
 // settings alone do not show that a slot has reached a standby. Pure.
 import * as z from "zod";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { SYNCS_SLOTS_SQL, slotFlagSql, standbySlotName } from "../replication/standby-slots.ts";
 
@@ -61,10 +61,10 @@ export const failoverSlotProblems = (
   site: string,
   failoverSlots: readonly string[],
   localSlots: SlotCopies,
-): SiteProblem[] =>
+): Problem[] =>
   failoverSlots.flatMap((name) => {
     const causeAndRemedy = obstacle(site, name, localSlots);
     if (causeAndRemedy === null) return [];
     const cause = `as the primary, this site would lack logical replication slot ${name}: ${causeAndRemedy[0]}`;
-    return [warningProblem("SLOT_NOT_SYNCHRONISED", cause, causeAndRemedy[1])];
+    return [warning("SLOT_NOT_SYNCHRONISED", cause, causeAndRemedy[1])];
   });

@@ -1,12 +1,7 @@
 // Defines one query about a server's ability to serve and to be promoted, and derives problems from its result. Pure.
 import * as z from "zod";
 import { formatMegabytes } from "../../../core/text/units.ts";
-import {
-  blockingProblem,
-  impairmentProblem,
-  type SiteProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+import { failing, impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import type { WalHolder } from "../../contracts/engine.ts";
 import { ARCHIVER_SLOT_RELEASED, IS_ARCHIVER_SLOT_RELEASED_SQL } from "../backup/slot-limit.ts";
 import { ARCHIVER_SLOT } from "../backup/slot-names.ts";
@@ -130,14 +125,14 @@ export function walHoldersOf({ slots, unarchivedBytes, walKeepBytes }: ServerFac
 }
 
 /** Reports unbounded WAL retention: a slot that holds more than max_wal_size, or a failing archiver. */
-function walProblems(facts: ServerFacts): SiteProblem[] {
+function walProblems(facts: ServerFacts): Problem[] {
   const growing = walHoldersOf({
     ...facts,
     slots: facts.slots.filter(({ bytes }) => (bytes ?? 0) > facts.walMaxBytes),
     walKeepBytes: 0,
   });
   return growing.map(({ name, bytes, remedy }) =>
-    warningProblem("WAL_RETAINED", `${name} retains ${formatMegabytes(bytes)} of WAL`, remedy),
+    warning("WAL_RETAINED", `${name} retains ${formatMegabytes(bytes)} of WAL`, remedy),
   );
 }
 
@@ -148,12 +143,12 @@ export interface ServerEnvironment {
   readonly accessFile: string;
 }
 
-export function serverProblems(facts: ServerFacts, environment: ServerEnvironment): SiteProblem[] {
+export function serverProblems(facts: ServerFacts, environment: ServerEnvironment): Problem[] {
   const { peers, accessFile } = environment;
-  const problems: SiteProblem[] = [];
+  const problems: Problem[] = [];
   if (facts.readOnly)
     problems.push(
-      blockingProblem(
+      failing(
         "READ_ONLY_BY_SETTING",
         "default_transaction_read_only is on, so clients cannot write to this site as a primary",
         "remove the setting (ALTER SYSTEM RESET default_transaction_read_only), then run 'outlast reload'",
@@ -161,7 +156,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
     );
   if (facts.readOnlyDatabases.length > 0)
     problems.push(
-      warningProblem(
+      warning(
         "READ_ONLY_BY_SETTING",
         `default_transaction_read_only is on for the database ${facts.readOnlyDatabases.join(", ")}`,
         "unless that is intended, run ALTER DATABASE … RESET default_transaction_read_only",
@@ -169,7 +164,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
     );
   if (facts.accessError !== null)
     problems.push(
-      blockingProblem(
+      failing(
         "ACCESS_RULES_INVALID",
         `PostgreSQL rejects pg_hba.conf and would not start again (${facts.accessError})`,
         `correct ${accessFile}`,
@@ -178,7 +173,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
   const otherSenderCount = facts.walSenders.filter((name) => !peers.includes(name)).length;
   if (facts.walSendersMax - otherSenderCount < peers.length)
     problems.push(
-      blockingProblem(
+      failing(
         "WAL_SENDERS_EXHAUSTED",
         `max_wal_senders is ${facts.walSendersMax} and other consumers use ${otherSenderCount}, but the other sites need ${peers.length}`,
         "stop a consumer (see pg_stat_replication), or raise max_wal_senders",
@@ -187,7 +182,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
   if (facts.freeConnections <= 0) problems.push(connectionsExhausted(!facts.inRecovery));
   if (facts.foreignStandbys.length > 0)
     problems.push(
-      blockingProblem(
+      failing(
         "ACKNOWLEDGEMENT_FOREIGN",
         `the replication client ${facts.foreignStandbys.join(", ")} has the name of a site and acknowledges commits in its place, so a failover may lose them`,
         "give that client another application_name in its connection string (a subscription uses its own name by default)",
@@ -195,7 +190,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
     );
   for (const name of facts.slotsBlockingVacuum)
     problems.push(
-      warningProblem(
+      warning(
         "SLOT_BLOCKS_VACUUM",
         `inactive replication slot ${name} on this standby keeps vacuum on the primary from removing dead rows`,
         `start the slot's consumer, or run SELECT pg_drop_replication_slot(${postgresqlLiteral(name)}) on this standby`,
@@ -206,8 +201,8 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
 }
 
 /** A primary keeps serving its existing sessions, but a standby would admit none of the clients after a promotion. */
-export const connectionsExhausted = (isPrimary: boolean): SiteProblem =>
-  (isPrimary ? warningProblem : impairmentProblem)(
+export const connectionsExhausted = (isPrimary: boolean): Problem =>
+  (isPrimary ? warning : impairmentProblem)(
     "CONNECTIONS_EXHAUSTED",
     "all connections are in use, and PostgreSQL refuses new clients",
     "end idle sessions (see pg_stat_activity), or raise max_connections",

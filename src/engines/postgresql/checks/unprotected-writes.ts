@@ -1,6 +1,6 @@
 // Finds the acknowledged writes on a primary that replication does not protect, and keeps a switchover from losing them.
 import * as z from "zod";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { expendableAdvice, isExpendable } from "../../../core/plan/expendable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -57,7 +57,7 @@ const overridesSql = ({ checkedAt, overrides }: Overrides): string => `WITH earl
 export interface UnprotectedWritesWatch extends AsyncDisposable {
   /** Returns the last result, and starts a check in the background if one is due. */
   findings(role: MemberObservation["role"]): Pick<MemberObservation, "unprotected"> & {
-    readonly problems: readonly SiteProblem[];
+    readonly problems: readonly Problem[];
   };
   /** Checks now, and fails unless every unlogged table is known to be empty or expendable. */
   checkSwitchover(signal: AbortSignal): Promise<Outcome>;
@@ -120,7 +120,7 @@ export function watchUnprotectedWrites(
         return { problems: [] };
       }
       if (clock.nowMs() >= dueMs) checking ??= check();
-      const problem = warningProblem(
+      const problem = unverified(
         "CHECK_FAILED",
         `cannot check for unlogged tables and asynchronous commits: ${failures.cause}`,
         "look for the cause in PostgreSQL's log (member.log in the agent's directory)",
@@ -128,7 +128,7 @@ export function watchUnprotectedWrites(
       const names = [...committers(), ...(tables ?? [])];
       return {
         ...(tables === null && names.length === 0 ? {} : { unprotected: names }),
-        problems: failures.count > FAILURES_TOLERATED ? [{ ...problem, unverified: true }] : [],
+        problems: failures.count > FAILURES_TOLERATED ? [problem] : [],
       };
     },
     async checkSwitchover(signal) {

@@ -39,7 +39,7 @@ export function classifyPostgresqlError(
   const { severity, code, message } = cause as { severity?: unknown; code?: unknown; message?: unknown };
   if (text(severity) === "" || aborted)
     return {
-      code: aborted ? "NO_ANSWER_IN_TIME" : "CONNECTION_LOST",
+      code: aborted ? "DEADLINE" : "CONNECTION_LOST",
       definite: false,
       what: aborted ? "timed out waiting for a response" : text(message) || String(cause),
       where,

@@ -85,7 +85,7 @@ const CONNECT_ERRORS: Readonly<Record<string, readonly [code: ErrorCode, next: s
   "28000": ["NOT_LET_IN", "check that the server's pg_hba.conf allows this host, user and database"],
   "3D000": ["NO_SUCH_DATABASE", "specify an existing database in the URL: postgres://HOST/DATABASE"],
   "53300": ["TOO_MANY_CONNECTIONS", "lower --rate, or raise max_connections"],
-  "57P03": ["STARTS_OR_STOPS", "wait until the server accepts connections"],
+  "57P03": ["MEMBER_NOT_READY", "wait until the server accepts connections"],
   ENOTFOUND: ["NO_SUCH_HOST", "check that the host name is correct and resolves on this machine"],
   ECONNREFUSED: ["CONNECTION_REFUSED", "check the host and port, and that the server is listening"],
 };

@@ -2,6 +2,7 @@
 // subscription: logical replication does not replicate DDL, and stops at a change to a table that the subscriber lacks.
 //
 //   schema outlast_measure, created by the user: journal (id), registers (key, value), and any columns with defaults
+import { withOwnConnection } from "../../shared/own-connection.ts";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { invalidOption } from "../../connection-string/option-values.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";
@@ -116,16 +117,10 @@ export const openPostgresqlSiteTarget: OpenSiteTarget = async (options) => {
     );
   const target = await openPostgresqlTarget(options, SCHEMA);
 
-  async function withConnection<T>(
-    signal: AbortSignal,
-    use: (connection: PostgresqlConnection) => Promise<Outcome<T>>,
-  ): Promise<Outcome<T>> {
-    const opened = await target.connect(signal);
-    if (opened.kind !== "done") return opened;
-    const outcome = await use(opened.value);
-    opened.value.end();
-    return outcome;
-  }
+  const withConnection = withOwnConnection(
+    (signal) => target.connect(signal),
+    (connection) => connection.end(),
+  );
   const rows = <Row extends object>(text: string, values: readonly string[], signal: AbortSignal) =>
     withConnection(signal, (connection) => connection.rows<Row>(text, values, signal));
 

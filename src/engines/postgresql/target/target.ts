@@ -3,6 +3,7 @@
 //
 //   schema outlast_measure_RUN: journal (id), registers (key, value); no sequences, which would jump at a failover
 import type pg from "pg";
+import { withOwnConnection } from "../../shared/own-connection.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type {
@@ -145,17 +146,7 @@ export async function openPostgresqlTarget(
       return client;
     });
 
-  /** Runs an infrequent request on a connection of its own. */
-  async function withConnection<T>(
-    signal: AbortSignal,
-    use: (client: pg.Client) => Promise<Outcome<T>>,
-  ): Promise<Outcome<T>> {
-    const opened = await open(signal);
-    if (opened.kind !== "done") return opened;
-    const outcome = await use(opened.value);
-    closePostgresqlClient(opened.value);
-    return outcome;
-  }
+  const withConnection = withOwnConnection(open, closePostgresqlClient);
 
   /** `texts` is called once the connection is open, because the statements may depend on the product. */
   const run = (texts: () => readonly string[], signal: AbortSignal) =>

@@ -111,7 +111,7 @@ export function openRedisCluster(config: RedisConnectionConfig): OpenRedisLink {
 
 const notDialled = (address: RedisAddress, where: string): Outcome<never> =>
   definiteFailure(
-    "NO_ANSWER",
+    "DEADLINE",
     `timed out connecting to ${formatRedisAddress(address)}`,
     where,
     "check that every cluster node is reachable from this machine at the address that CLUSTER SLOTS reports",

@@ -168,7 +168,7 @@ export const redisErrorOutcome = ({ message }: Error, where: string): FailedOutc
 const CONNECT_ERRORS: Readonly<Record<string, readonly [code: ErrorCode, next: string]>> = {
   ENOTFOUND: ["NO_SUCH_HOST", "check that the host name is correct and resolves on this machine"],
   ECONNREFUSED: ["CONNECTION_REFUSED", "check the host and port, and that the server is listening"],
-  EPROTO: ["NO_TLS_THERE", "the server does not seem to use TLS: use redis:// instead of rediss://"],
+  EPROTO: ["NO_TLS", "the server does not seem to use TLS: use redis:// instead of rediss://"],
 };
 
 function connectFailure(cause: unknown, address: RedisAddress, where: string, signal: AbortSignal): Failure {
@@ -178,7 +178,7 @@ function connectFailure(cause: unknown, address: RedisAddress, where: string, si
     ? ["CERTIFICATE_NOT_TRUSTED", "specify the CA certificate with ?ssl_ca_certs=FILE"]
     : (CONNECT_ERRORS[systemCode] ??
       (signal.aborted
-        ? ["NO_ANSWER", "check the host and port, and that no firewall drops the packets"]
+        ? ["DEADLINE", "check the host and port, and that no firewall drops the packets"]
         : ["NO_CONNECTION", "check the host and port, and that the server is running"]));
   return {
     code,

@@ -27,7 +27,7 @@ export interface RedisLink {
 export type OpenRedisLink = (signal: AbortSignal) => Promise<Outcome<RedisLink>>;
 
 /** Network errors, as opposed to errors from a server. */
-const UNREACHABLE_CODES = /^(?:NO_ANSWER|NO_CONNECTION|NO_SUCH_HOST|CONNECTION_|DEADLINE)/;
+const UNREACHABLE_CODES = /^(?:NO_CONNECTION|NO_SUCH_HOST|CONNECTION_|DEADLINE)/;
 
 /** Connects to the first host that can serve. If none can, prefers a server's error to that of an unreachable host. */
 export async function openFirstRedisLink(

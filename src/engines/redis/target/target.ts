@@ -82,7 +82,7 @@ export const openRedisTarget: OpenTarget = async (options) => {
         if (added.kind !== "done") return added;
         if (added.value[0] === 1) return done(undefined);
         return definiteFailure(
-          "RUN_IS_THERE",
+          "RUN_EXISTS",
           `keys of an earlier run named ${run} already exist`,
           displayUrl,
           "remove the earlier run with `outlast measure clean`, or choose another name",

@@ -2,6 +2,7 @@
 // A series is the first two numbers of a version, such as "8.4".
 import { realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { versionSeries } from "../../../core/text/version-number.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import {
   CONDA_FORGE,
@@ -30,8 +31,6 @@ export interface ProgramSet extends Pick<ServerSource, "title" | "prefersInstall
   /** The packages that a user would install, for the remedy. */
   readonly hostPackages: string;
 }
-
-const seriesOf = (version: string): string => version.split(".").slice(0, 2).join(".");
 
 async function versionOf(set: ProgramSet, server: string, signal: AbortSignal): Promise<string | null> {
   const { stdout } = await runCommand([server, "--version"], { signal });
@@ -68,7 +67,7 @@ const condaInstallation = (set: ProgramSet, { directory, version }: CachedSoftwa
 
 export const hostOrCondaServers = (set: ProgramSet): ServerSource => ({
   title: set.title,
-  seriesOf,
+  seriesOf: versionSeries,
   prefersInstalled: set.prefersInstalled,
   substitutes: async () => [null],
   async provide({ series, suits }, signal, options) {
@@ -95,7 +94,7 @@ export const hostOrCondaServers = (set: ProgramSet): ServerSource => ({
         typeof onHost === "string" ? [] : onHost,
         cached ? condaInstallation(set, cached) : [],
       ];
-      return installed.flat().find(({ version }) => suits(seriesOf(version))) ?? reason;
+      return installed.flat().find(({ version }) => suits(versionSeries(version))) ?? reason;
     }
     const title = `${set.title} ${series ?? ""}`.trim();
     const installed = await installFromSources(title, [source], { signal, progress });

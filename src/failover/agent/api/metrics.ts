@@ -1,9 +1,9 @@
 // Converts an agent's status to metrics.
+import { problemFromSiteJson } from "../../../core/api/site-problem.ts";
 import { type AgentStatus, reportedEpochOf } from "../../../core/api/agent.ts";
 import { formatMetrics, type MetricSample } from "../../../core/api/metrics-text.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import { type Problem, problemSamples } from "../../../core/problem.ts";
-import { problemAtSite } from "../../../core/failover/site-problem.ts";
 
 const seconds = (ms: number | null | undefined): number | null => (ms == null ? null : ms / 1_000);
 
@@ -48,7 +48,7 @@ const ownProblems = ({
     ...unreviewedLosses,
   ]
     .filter(({ peer }) => peer === undefined)
-    .map((problem) => problemAtSite(site, problem));
+    .map((problem) => ({ ...problemFromSiteJson(problem), where: site }));
 
 /** The `database` label distinguishes an etcd workload from the consensus store. */
 function databaseSamples({ member, recovery }: AgentStatus): MetricSample[] {

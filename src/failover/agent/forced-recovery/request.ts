@@ -82,7 +82,7 @@ export function forcedRecoveryHandler(
       return "it replays with a delay; remove the delay from the plan and restart its agent";
     if (member.hasDiverged === true) return "it has writes that did not come from the primary";
     const problem = options.problems.all().find(({ promotion }) => promotion === "never");
-    return problem === undefined ? null : `${problem.cause}; ${problem.remedy}`;
+    return problem === undefined ? null : `${problem.what}; ${problem.next}`;
   }
 
   /** Waits until the store has either answered again or been silent for long enough. */

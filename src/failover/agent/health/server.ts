@@ -4,7 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { http } from "../../../platform/protocols/http/request.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
@@ -102,12 +102,11 @@ function boundConnections(server: Server): void {
   });
 }
 
-const unavailable = ({ address, port }: HealthServerOptions, cause: NodeJS.ErrnoException): SiteProblem => ({
-  code: "HEALTH_PORT_UNAVAILABLE",
-  severity: "blocking",
-  cause: `load balancers cannot check this site: listening on ${hostPort(address, port)} failed (${cause.code ?? cause.message})`,
-  remedy:
+const unavailable = ({ address, port }: HealthServerOptions, cause: NodeJS.ErrnoException): Problem =>
+  failing(
+    "HEALTH_PORT_UNAVAILABLE",
+    `load balancers cannot check this site: listening on ${hostPort(address, port)} failed (${cause.code ?? cause.message})`,
     cause.code === "EADDRINUSE"
       ? `stop the process that uses port ${port} ('ss -ltnp' names it); the agent tries again every second`
       : "set spec.health.port to a free port above 1023, and restart the agent",
-});
+  );

@@ -1,4 +1,5 @@
 // Watches an agent's role and calls the plan's hook when it changes. It only reads the agent's status, so no failover waits for it.
+import { warning } from "../../../core/problem.ts";
 import { reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Plan, RoleChangeHook } from "../../../core/plan/plan.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -91,7 +92,7 @@ export function startHookQueue(
     log.warning(cause);
     const remedy =
       "fix the hook, then perform its action manually; the warning clears when the hook next succeeds, at a role change or an agent restart";
-    problems.report("role change hook", [{ code: "HOOK_FAILED", severity: "warning", cause, remedy }]);
+    problems.report("role change hook", [warning("HOOK_FAILED", cause, remedy)]);
   }
 
   async function drain(): Promise<void> {

@@ -8,7 +8,7 @@
 //
 // The position comes from a later observation than the counter, so it includes the commits that were counted.
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 
 export interface BypassedCommits {
@@ -51,16 +51,13 @@ export function trackBypassedCommits(
   };
 }
 
-export const bypassProblems = (synchronousSet: SynchronousSet | undefined): SiteProblem[] =>
+export const bypassProblems = (synchronousSet: SynchronousSet | undefined): Problem[] =>
   synchronousSet?.bypassed === true
     ? [
-        {
-          ...warningProblem(
-            "COMMITTED_UNACKNOWLEDGED",
-            "commits were cancelled, acknowledged by another replica or made with semi-synchronous replication off, and no synchronous standby is known to have them, so a failover would wait for this site or need --allow-data-loss",
-            "let a synchronous standby catch up, and remove any other semi-synchronous replica",
-          ),
-          unverified: true,
-        },
+        unverified(
+          "COMMITTED_UNACKNOWLEDGED",
+          "commits were cancelled, acknowledged by another replica or made with semi-synchronous replication off, and no synchronous standby is known to have them, so a failover would wait for this site or need --allow-data-loss",
+          "let a synchronous standby catch up, and remove any other semi-synchronous replica",
+        ),
       ]
     : [];

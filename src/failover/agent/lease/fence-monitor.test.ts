@@ -50,7 +50,9 @@ function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
     wasProvenAtStart,
     async problemsAfter(ms: number) {
       await clock.sleep(ms);
-      return problems.all().map(({ code, severity, promotion }) => `${code} ${promotion ?? severity}`);
+      return problems
+        .all()
+        .map(({ code, severity = "failing", promotion }) => `${code} ${promotion ?? severity}`);
     },
     async [Symbol.asyncDispose]() {
       stop.abort();
@@ -97,14 +99,14 @@ test("if the fence cannot be installed again, the database is stopped and the ag
 test("a bypassed firewall fails the status for as long as it lasts", async () => {
   await using site = monitored();
   site.host.isBypassed = true;
-  assert.deepEqual(await site.problemsAfter(1_000), ["FIREWALL_BYPASSED blocking"]);
+  assert.deepEqual(await site.problemsAfter(1_000), ["FIREWALL_BYPASSED failing"]);
   site.host.isBypassed = false;
   assert.deepEqual(await site.problemsAfter(1_000), []);
 });
 
 test("a fence that needs one repair after another fails the status until that ends", async () => {
   await using site = monitored();
-  for (const severity of ["warning", "warning", "warning", "blocking", "blocking"]) {
+  for (const severity of ["warning", "warning", "warning", "failing", "failing"]) {
     site.host.check = failed("FENCE_CHANGED");
     assert.deepEqual(await site.problemsAfter(5_000), [`FENCE_CHANGED ${severity}`]);
   }

@@ -1,12 +1,7 @@
 // Checks that the fence works on this host, that it is still as it was installed, and that the agent can still change it.
 // Missing or changed rules are installed again. If that fails, the engine is stopped and the agent exits, because safety
 // rests on them. Any other failure is reported as a problem of the site.
-import {
-  blockingProblem,
-  type SiteProblem,
-  unpromotableProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+import { failing, type Problem, unpromotableProblem, warning } from "../../../core/problem.ts";
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -44,15 +39,11 @@ const REPAIR_REPORTED_MS = 10 * 60_000;
 /** Every repair may disconnect clients, so a site is not healthy after this many within the period. */
 const REPEATED_REPAIRS = { count: 4, withinMs: 60_000 } as const;
 
-const problemOf = ({ code, what, next }: Failure, buildProblem = blockingProblem): SiteProblem =>
+const problemOf = ({ code, what, next }: Failure, buildProblem = failing): Problem =>
   buildProblem(code, what, next);
 
-const unusable = (failure: Failure, remedy: string): SiteProblem =>
-  blockingProblem(
-    "FENCE_UNUSABLE",
-    `the agent cannot operate the fence: ${failure.what} (${failure.where})`,
-    remedy,
-  );
+const unusable = (failure: Failure, remedy: string): Problem =>
+  failing("FENCE_UNUSABLE", `the agent cannot operate the fence: ${failure.what} (${failure.where})`, remedy);
 
 export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
   const { fence, member, problems, clock, log, signal } = options;
@@ -61,11 +52,11 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
   /** The latest repairs, newest first. */
   let repairs: readonly { readonly atMs: number; readonly damage: Failure }[] = [];
 
-  function repairProblems(): SiteProblem[] {
+  function repairProblems(): Problem[] {
     const repairsWithin = (ms: number) => repairs.filter(({ atMs }) => clock.nowMs() - atMs <= ms);
     const [last] = repairsWithin(REPAIR_REPORTED_MS);
     const isRepeated = repairsWithin(REPEATED_REPAIRS.withinMs).length === REPEATED_REPAIRS.count;
-    return last === undefined ? [] : [problemOf(last.damage, isRepeated ? blockingProblem : warningProblem)];
+    return last === undefined ? [] : [problemOf(last.damage, isRepeated ? failing : warning)];
   }
 
   async function runSelfTests(): Promise<void> {
@@ -131,7 +122,7 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
 
       const firewallFailure = fence.firewallBypassProblem();
       // Under the unit of an earlier release, some rules cannot be read. That must not keep an upgrade from going on.
-      const buildProblem = firewallFailure?.definite === false ? warningProblem : blockingProblem;
+      const buildProblem = firewallFailure?.definite === false ? warning : failing;
       problems.report(
         "host firewall",
         firewallFailure === null ? [] : [problemOf(firewallFailure, buildProblem)],

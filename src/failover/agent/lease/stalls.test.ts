@@ -15,7 +15,7 @@ function warningAfter(
   for (const stallMs of [...Array.from({ length: calmMs / timings.renewalMs }, () => 0), ...stallsMs])
     record = recordRenewal(record, timings, 1, (nowMs += timings.renewalMs + stallMs));
   return stallProblems(record, timings, nowMs + laterMs)
-    .map(({ cause, remedy }) => `${cause}; ${remedy}`)
+    .map(({ what, next }) => `${what}; ${next}`)
     .join();
 }
 

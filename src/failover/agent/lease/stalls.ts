@@ -4,7 +4,7 @@
 // the agent was slow. Other sites begin a failover at `silence` = tolerance + renewal.
 import type { LeaseTimings } from "../../../core/failover/epoch-records.ts";
 import { stallGraceMs, TOLERANCE_MAX_MS } from "../../../core/failover/lease-timings.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import { formatDurationMs as show } from "../../../core/text/units.ts";
 
 export interface StallRecord {
@@ -66,7 +66,7 @@ export function recordLeaseEnd(
   };
 }
 
-export function stallProblems({ stalls }: StallRecord, timings: LeaseTimings, nowMs: number): SiteProblem[] {
+export function stallProblems({ stalls }: StallRecord, timings: LeaseTimings, nowMs: number): Problem[] {
   const recent = stalls.filter(({ atMs }) => nowMs - atMs < REMEMBERED_MS);
   if (recent.length === 0) return [];
   const longestMs = Math.ceil(Math.max(...recent.map(({ lengthMs }) => lengthMs)));
@@ -74,7 +74,7 @@ export function stallProblems({ stalls }: StallRecord, timings: LeaseTimings, no
     recent.length === 1 ? "once" : `${recent.length}${recent.length === STALLS_MAX ? " or more" : ""} times`;
   const suggestedMs = Math.ceil((2 * longestMs) / 1_000) * 1_000;
   return [
-    warningProblem(
+    warning(
       "STALLS_NEAR_TOLERANCE",
       `as the primary, this site renewed its lease late ${count} in the last 24 h, by up to ${show(longestMs)}, and a failover can begin after ${show(toleranceOf(timings))}`,
       suggestedMs > TOLERANCE_MAX_MS

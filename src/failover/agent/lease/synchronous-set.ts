@@ -1,6 +1,6 @@
 // Performs the steps of synchronous-set-decision.ts on the primary, observing the engine again after each.
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { warningProblem } from "../../../core/failover/site-problem.ts";
+import { warning } from "../../../core/problem.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
@@ -60,7 +60,7 @@ const STABLE_PERIOD_MS = 10 * 60_000;
 const ACTION_TIMEOUT_MS = 3_000;
 const CHECKPOINT_MAX_MS = 60_000;
 
-const DEGRADED = warningProblem(
+const DEGRADED = warning(
   "UNPROTECTED_AFTER_RECOVERY",
   "since the forced recovery, commits are acknowledged without the standbys that the plan requires",
   "start the agents of the lost sites, on their old servers or on new ones, and take a backup",

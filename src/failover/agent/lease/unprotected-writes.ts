@@ -1,7 +1,7 @@
 // Keeps track of the acknowledged writes that replication does not protect. The primary records them in the store, because only it
 // can see them, and it is gone when a failover has to report its loss. Pure.
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
 import { expendableAdvice } from "../../../core/plan/expendable.ts";
 import type { EngineKind } from "../../../core/plan/plan.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
@@ -46,15 +46,15 @@ export function unprotectedProblems(
   names: readonly string[] | undefined,
   expendable: readonly string[],
   engine: EngineKind = "postgresql",
-): SiteProblem[] {
+): Problem[] {
   if (names === undefined) return [];
   const remedies = Object.entries(engine === "mariadb" ? MARIADB_REMEDIES : POSTGRESQL_REMEDIES).flatMap(
     ([kind, remedy]) => (names.some((name) => name.startsWith(`${kind} `)) ? [remedy] : []),
   );
-  const problem = warningProblem(
+  const problem = unverified(
     "RPO_UNKNOWN",
     `the RPO is unknown, because ${describeUnprotected(names)}`,
     `${remedies.join("; ")}; or, ${expendableAdvice(expendable, names)}`,
   );
-  return [{ ...problem, unverified: true }];
+  return [problem];
 }

@@ -1,7 +1,7 @@
 // How a strategy adapts the failover agent (src/strategies/). An empty policy describes standbys that stream the
 // primary's log.
 import type { OperationRequestBody } from "../../../core/api/operations.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
@@ -29,7 +29,7 @@ export interface FailoverPolicy {
   /** It runs again whenever the site's role changes. */
   readonly readinessCheck?: {
     readonly name: string;
-    run(signal: AbortSignal, siteProblems: readonly SiteProblem[]): ReturnType<ReadinessCheck["run"]>;
+    run(signal: AbortSignal, siteProblems: readonly Problem[]): ReturnType<ReadinessCheck["run"]>;
   };
   /** Set if the application starts only after its epoch has opened. The history then waits for it. */
   readonly hasApplicationStarted?: (epoch: number) => boolean;

@@ -1,5 +1,6 @@
 // Assembles the agent's current status for operators, metrics and gateways, and runs the polls that only the status
 // needs.
+import { siteProblemJson } from "../../../core/api/site-problem.ts";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import { notifyGateways } from "../../../network/balancer/notify-gateways.ts";
@@ -141,7 +142,7 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
       ...failoverAgentStatus(observations()),
       heldForMs: factAgesMs(ages, clock.nowMs()),
       clientPath: clientPath.status(),
-      unreviewedLosses: workflows.unreviewedLosses(),
+      unreviewedLosses: workflows.unreviewedLosses().map(siteProblemJson),
     }),
     report,
     async announce() {

@@ -1,4 +1,5 @@
 // Builds the agent's status and readiness report from its observations.
+import { siteProblemJson } from "../../../core/api/site-problem.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type { ReadGate } from "../lease/read-gate.ts";
 import { type ProgressRate, remainingMsAt } from "../standby/progress-rate.ts";
@@ -10,7 +11,7 @@ import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import type { Reading } from "../../../core/outcome.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type { EngineInstallation, MemberObservation } from "../../../engines/contracts/engine.ts";
 import { describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import { leaseDurationMs } from "../../../core/failover/lease-timings.ts";
@@ -47,7 +48,7 @@ export interface AgentObservations {
   readonly lags: LagHistory;
   readonly workflows: TrackedWorkflows;
   readonly loss: LossAssessment | null;
-  readonly problems: readonly SiteProblem[];
+  readonly problems: readonly Problem[];
   /** The time of the oldest current readiness result, once every check has one. */
   readonly verifiedAtMs: number | null;
   readonly leaseLapses: number;
@@ -138,7 +139,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       leaseLapses: observations.leaseLapses,
       readiness: {
         ageMs: ageSinceMs(nowMs, observations.verifiedAtMs),
-        problems: observations.problems,
+        problems: observations.problems.map(siteProblemJson),
         passwordRevision: observations.passwordRevision,
       },
       role: state.member.role,

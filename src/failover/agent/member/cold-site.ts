@@ -61,7 +61,7 @@ export function startColdSite(options: ColdSiteOptions): ColdSite {
       if (await hasUsableData()) {
         // An earlier attempt at this step may have restored the data.
         const [notice] = await unreviewedRestoreProblems(options.dataDirectory);
-        return `the site already has usable data, so no backup was restored${notice === undefined ? "" : `; warning: ${notice.cause}`}`;
+        return `the site already has usable data, so no backup was restored${notice === undefined ? "" : `; warning: ${notice.what}`}`;
       }
       await setAside();
     }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import { chooseAttachMethod, logHistoryOf, memberReport } from "./report.ts";
 import type { AgentMetadata } from "./metadata.ts";
@@ -56,13 +56,13 @@ test("a log's branches are named by its epochs, and each ends where the next beg
 });
 
 test("a standby whose rows differ from the primary's says so, and other problems do not count", () => {
-  const hasOtherRows = (problem: SiteProblem) => {
+  const hasOtherRows = (problem: Problem) => {
     const observed = seen(view({}));
     const value = { ...observed.value, problems: [problem] };
     return memberReport({ ...observed, value }, metadataFile, "p").hasOtherRows;
   };
   assert.equal(hasOtherRows(impairmentProblem("REPLICA_DIVERGED", "other rows", "reinitialise")), true);
-  assert.equal(hasOtherRows(warningProblem("CHECK_FAILED", "no answer", "reload")), undefined);
+  assert.equal(hasOtherRows(warning("CHECK_FAILED", "no answer", "reload")), undefined);
 });
 
 test("a member that is still replaying is reported as down, because the end of its log is unknown", () => {

@@ -70,7 +70,7 @@ export function engineSecuring(options: EngineSecuringOptions): EngineSecuring {
     const failedLogin = options.problems
       .all()
       .find(({ code, peer }) => code === "PEER_LOGIN_FAILS" || peer?.part === "engine");
-    return failedLogin?.cause ?? null;
+    return failedLogin?.what ?? null;
   }
 
   /** Only a refusal, which changes nothing, is retried within the time that the command waits for a step. */

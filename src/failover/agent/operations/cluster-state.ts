@@ -1,4 +1,5 @@
 // Collects the reports of all data sites, reduced to the facts that decide a restart or a switchover.
+import { problemFromSiteJson } from "../../../core/api/site-problem.ts";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
 import type { SynchronousStandbys } from "../../state-machine/operations/restart-rules.ts";
@@ -65,7 +66,8 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
         name,
         promote: plannedSite?.promote,
         applyDelayMs: plannedSite?.applyDelayMs ?? recovery?.applyDelayMs,
-        problems: recovery === undefined ? null : (recovery.readiness?.problems ?? []),
+        problems:
+          recovery === undefined ? null : (recovery.readiness?.problems.map(problemFromSiteJson) ?? []),
         isFenced: recovery?.distrust != null,
         lagBytes: streaming?.find((each) => each.site === name)?.lagBytes ?? null,
         meetsSyncRequirement: isSynchronous(name) || isEligibleNeighbour(name),

@@ -2,7 +2,7 @@
 // it was made. A later ALTER SYSTEM on this site is the user's decision: it is reported, not undone.
 import { join } from "node:path";
 import * as z from "zod";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import type { EngineConfiguration } from "../../../engines/contracts/engine.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
@@ -54,7 +54,7 @@ export function startSharedSettings(
     return null;
   }
 
-  async function overrideProblems(settings: SharedSettings): Promise<SiteProblem[]> {
+  async function overrideProblems(settings: SharedSettings): Promise<Problem[]> {
     const setEntries = Object.entries(settings).filter(([, { value }]) => value !== null);
     if (setEntries.length === 0 || !(await member.hasData())) return [];
     const written = await configuration.writtenSettings();
@@ -62,15 +62,15 @@ export function startSharedSettings(
     if (names.length === 0) return [];
     const cause = `${names.join(", ")} was changed on ${site} after 'outlast config set', for example by ALTER SYSTEM`;
     const remedy = "run 'outlast config set' or 'outlast config unset' for it again";
-    return [{ code: "SETTING_DIFFERS", severity: "warning", cause, remedy }];
+    return [warning("SETTING_DIFFERS", cause, remedy)];
   }
 
-  const notApplied = (reason: string): SiteProblem => ({
-    code: "SETTING_NOT_APPLIED",
-    severity: "warning",
-    cause: `${site} has not applied a change from 'outlast config' yet: ${reason}`,
-    remedy: "remove the cause; the agent retries every second",
-  });
+  const notApplied = (reason: string): Problem =>
+    warning(
+      "SETTING_NOT_APPLIED",
+      `${site} has not applied a change from 'outlast config' yet: ${reason}`,
+      "remove the cause; the agent retries every second",
+    );
 
   return () =>
     oneAtATime(async () => {

@@ -1,5 +1,5 @@
 // Verifies that the binaries which a promotion, a rewind or a restart will need are still installed and still run.
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { executableStamp } from "../../../platform/runtime/files/files.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
@@ -13,20 +13,20 @@ export interface RequiredBinary {
   readonly testCommand: readonly string[] | null;
 }
 
-const unusable = (path: string, reason: string): SiteProblem =>
-  blockingProblem("PROGRAM_UNUSABLE", `${path} ${reason}`, "reinstall the package that provides it");
+const unusable = (path: string, reason: string): Problem =>
+  failing("PROGRAM_UNUSABLE", `${path} ${reason}`, "reinstall the package that provides it");
 
 /** Returns the check. Its result is null if time runs out, and the next run continues with the remaining binaries. */
 export function newBinaryCheck(
   binaries: readonly RequiredBinary[],
   clock: Clock,
-): (signal: AbortSignal) => Promise<SiteProblem[] | null> {
+): (signal: AbortSignal) => Promise<Problem[] | null> {
   const lastPassed = new Map<string, { readonly stamp: string; readonly atMs: number }>();
 
   async function problemOf(
     { path, testCommand }: RequiredBinary,
     signal: AbortSignal,
-  ): Promise<SiteProblem | null> {
+  ): Promise<Problem | null> {
     const stamp = await executableStamp(path);
     if (stamp === null) return unusable(path, "is missing or not executable");
     const last = lastPassed.get(path);
@@ -40,7 +40,7 @@ export function newBinaryCheck(
   }
 
   return async (signal) => {
-    const problems: (SiteProblem | null)[] = [];
+    const problems: (Problem | null)[] = [];
     try {
       for (const binary of binaries) problems.push(await problemOf(binary, signal));
     } catch (cause) {

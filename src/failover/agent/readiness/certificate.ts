@@ -1,6 +1,6 @@
 // Checks the site's certificate as it is on disk. The agent keeps a copy in memory, but the store reads the files for each new connection.
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { TlsFiles, TlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { currentHost } from "../../host.ts";
 
@@ -20,7 +20,7 @@ async function invalidityReason(files: TlsFiles, now: Date): Promise<string | nu
 }
 
 /** `identity` is null if the plan uses no certificates. */
-export async function certificateProblems(identity: TlsIdentity | null, now: Date): Promise<SiteProblem[]> {
+export async function certificateProblems(identity: TlsIdentity | null, now: Date): Promise<Problem[]> {
   if (identity?.files == null) return [];
   const { files } = identity;
   const reason = await invalidityReason(files, now).catch(
@@ -31,5 +31,5 @@ export async function certificateProblems(identity: TlsIdentity | null, now: Dat
     identity.isFromToken === true
       ? "make the directory writable for the agent, which then replaces the files within a minute"
       : "run 'outlast certificates renew', and copy this site's files to it again";
-  return [blockingProblem("CERTIFICATE_INVALID", `the site's certificate cannot be used: ${reason}`, remedy)];
+  return [failing("CERTIFICATE_INVALID", `the site's certificate cannot be used: ${reason}`, remedy)];
 }

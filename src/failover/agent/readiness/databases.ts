@@ -1,5 +1,5 @@
 // Checks that every database can be opened at this site. A site where one cannot is impaired (state-machine/promotable.ts).
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type { DatabaseChecks } from "../../../engines/contracts/engine.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { ReadinessCheck } from "./recurring-check.ts";
@@ -11,7 +11,7 @@ export function newDatabaseCheck(
   checks: DatabaseChecks,
   { member, problems }: Pick<AgentContext, "member" | "problems">,
 ): Omit<ReadinessCheck, "intervalMs"> {
-  let lastProblems: readonly SiteProblem[] = [];
+  let lastProblems: readonly Problem[] = [];
   problems.expect(FIRST_RESULT);
   return {
     name: "the user databases",

@@ -3,7 +3,7 @@
 // Only two conditions lead to an action, because only they cannot be caused by load:
 //   hung          new connections fail, and the listener has not started a process meanwhile or is stuck in a shutdown
 //   cannot store  a write fails with an error of the disk
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { SiteCheckResult } from "../../../engines/contracts/engine.ts";
 
 export interface EngineProbe {
@@ -67,25 +67,22 @@ export function probeProblems(
   { examination }: EngineProbe,
   outage: EngineOutage | null,
   pid: number,
-): readonly SiteProblem[] | null {
+): readonly Problem[] | null {
   const problems = examination.kind === "examined" ? examination.problems : [];
   if (outage?.kind === "hung")
     return [
-      blockingProblem(
+      failing(
         "SERVER_HUNG",
         outage.cause,
         `kill process ${pid} with 'kill -KILL ${pid}'; the agent then restarts the server`,
       ),
     ];
   if (outage !== null)
-    return [
-      blockingProblem("CANNOT_STORE", outage.cause, "free disk space, or repair the disk"),
-      ...problems,
-    ];
+    return [failing("CANNOT_STORE", outage.cause, "free disk space, or repair the disk"), ...problems];
   if (examination.kind === "examined") return problems;
   if (examination.kind === "closed") return null;
   return [
-    blockingProblem(
+    failing(
       "SERVER_TOO_SLOW",
       "the server takes more than 3 s to answer a new connection",
       "reduce the load, or end the session that locks a system catalog (see pg_locks)",

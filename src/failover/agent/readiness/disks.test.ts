@@ -12,32 +12,32 @@ const disk = (totalBytes: number, freeBytes: number, totalInodes = 0, freeInodes
   freeInodes,
 });
 const codes = (...args: Parameters<typeof disk>) =>
-  spaceProblems(disk(...args), []).map(({ code, severity }) => `${code} ${severity}`);
+  spaceProblems(disk(...args), []).map(({ code, severity = "failing" }) => `${code} ${severity}`);
 
 test("a disk is reported before it is full, and blocks when a promotion would not fit", () => {
   assert.deepEqual(codes(100 * GB, 11 * GB), []);
   assert.deepEqual(codes(100 * GB, 9 * GB), ["DISK_LOW warning"]);
   assert.deepEqual(codes(10_000 * GB, 600 * GB), []);
-  assert.deepEqual(codes(100 * GB, GB / 64), ["DISK_FULL blocking"]);
+  assert.deepEqual(codes(100 * GB, GB / 64), ["DISK_FULL failing"]);
 });
 
 test("inodes count only on file systems that have a number of them", () => {
   assert.deepEqual(codes(100 * GB, 50 * GB, 0, 0), []);
   assert.deepEqual(codes(100 * GB, 50 * GB, 1e6, 4e4), ["INODES_LOW warning"]);
-  assert.deepEqual(codes(100 * GB, 50 * GB, 1e6, 3), ["INODES_EXHAUSTED blocking"]);
+  assert.deepEqual(codes(100 * GB, 50 * GB, 1e6, 3), ["INODES_EXHAUSTED failing"]);
 });
 
 test("what retains WAL is named with its remedy", () => {
   const slot = { name: "inactive replication slot audit", bytes: 40 * GB, remedy: "drop it" };
   const [problem] = spaceProblems(disk(100 * GB, GB), [slot, { name: "small", bytes: 1, remedy: "none" }]);
   assert.match(
-    problem?.cause ?? "",
+    problem?.what ?? "",
     /1024 MB of 102400 MB free; inactive replication slot audit retains up to 40960 MB of WAL$/,
   );
-  assert.equal(problem?.remedy, "free or add disk space, or drop it");
+  assert.equal(problem?.next, "free or add disk space, or drop it");
 });
 
 test("a directory that has gone is a problem, not an exception", async () => {
   const [problem] = await diskProblems(["/nonexistent/tablespace"], []);
-  assert.match(problem?.cause ?? "", /^\/nonexistent\/tablespace cannot be written to \(ENOENT\)$/);
+  assert.match(problem?.what ?? "", /^\/nonexistent\/tablespace cannot be written to \(ENOENT\)$/);
 });

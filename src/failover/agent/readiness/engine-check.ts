@@ -1,9 +1,7 @@
 // Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
-import {
-  blockingProblem,
-  isReadinessVerified,
-  type SiteProblem,
-} from "../../../core/failover/site-problem.ts";
+import { problemFromSiteJson } from "../../../core/api/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
+import { isReadinessVerified } from "../../../core/api/agent.ts";
 import type { EngineChecks, WalHolder } from "../../../engines/contracts/engine.ts";
 import {
   bestSwitchoverTarget,
@@ -29,7 +27,7 @@ export interface EngineCheckOptions extends AgentContext, Pick<ClusterStateOptio
 
 export interface EngineCheck {
   /** Resolves to null if the probe was inconclusive. */
-  readonly run: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+  readonly run: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
   /** What a result applies to. A check of a standby writes nothing, so it does not vouch for the same process as primary. */
   readonly subject: () => string;
   /** Why the engine cannot serve clients although it responds to the agent, or null if no outage is known. */
@@ -40,13 +38,11 @@ export interface EngineCheck {
 /** For a server that only waits for its sessions to end. A hung one is killed after this time. */
 const SHUTDOWN_GRACE_MS = 1_000;
 
-const stoppedProblems = (
-  processes: readonly { readonly pid: number; readonly name: string }[],
-): SiteProblem[] =>
+const stoppedProblems = (processes: readonly { readonly pid: number; readonly name: string }[]): Problem[] =>
   processes
     .filter(({ pid }) => processActivity(pid)?.isStopped === true)
     .map(({ pid, name }) =>
-      blockingProblem(
+      failing(
         "PROCESS_STOPPED",
         `the server's ${name} process is stopped by a signal`,
         `run 'kill -CONT ${pid}'`,
@@ -70,7 +66,7 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
           const status = statuses.get(name);
           return typeof status === "object" && isReadinessVerified(status.recovery?.readiness);
         })
-        .map((standby) => ignoringSharedImpairments(standby, ownProblems)),
+        .map((standby) => ignoringSharedImpairments(standby, ownProblems.map(problemFromSiteJson))),
     );
     if (typeof target !== "string") return; // no site can take over; the status shows the problem
     log.error(`${cause}; switching over to ${target}`);
@@ -93,7 +89,7 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     return servedEpoch(state) !== null && state.view?.epoch?.value.phase === "opened";
   }
 
-  async function run(signal: AbortSignal): Promise<readonly SiteProblem[] | null> {
+  async function run(signal: AbortSignal): Promise<readonly Problem[] | null> {
     const process = member.process();
     if (process !== outageProcess) [outage, outageProcess] = [null, process];
     const isPrimary = isServing();

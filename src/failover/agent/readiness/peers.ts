@@ -2,7 +2,7 @@
 // wrong password between two standbys would otherwise show only after the primary is lost.
 import { hostPort } from "../../../core/text/host-port.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import type { EngineChecks } from "../../../engines/contracts/engine.ts";
 import { singleConnectionAgent, requestErrorMessage } from "../../../platform/protocols/http/client.ts";
 import { componentUrl, hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
@@ -30,7 +30,7 @@ async function unreachable(
   part: "store" | "engine",
   port: number,
   reason: string,
-): Promise<SiteProblem> {
+): Promise<Problem> {
   // The peers admit only the address in the plan. An IPv6 server often has several, and prefers a temporary one.
   const source = await currentHost().sourceAddressFor(peer.address, port);
   const remedy =
@@ -39,7 +39,7 @@ async function unreachable(
       : `this server connects from ${source}, but ${peer.name} admits only ${ownAddress}: add "src ${ownAddress}" to the route to ${peer.address}, and open port ${port} between all sites`;
   const component = part === "store" ? "the consensus store" : "the database";
   return {
-    ...warningProblem(
+    ...warning(
       "PEER_UNREACHABLE",
       `cannot reach ${component} of ${peer.name} at ${hostPort(peer.address, port)} (${reason})`,
       remedy,
@@ -69,7 +69,7 @@ async function probeStore({ address }: PeerCheckTarget, signal: AbortSignal): Pr
 export function newPeerCheck(
   peer: PeerCheckTarget,
   ownAddress: string,
-): (signal: AbortSignal) => Promise<readonly SiteProblem[]> {
+): (signal: AbortSignal) => Promise<readonly Problem[]> {
   let failures = 0;
   return async (signal) => {
     // Every fourth attempt has the full time again, or a slow link would never pass.

@@ -1,5 +1,5 @@
 // Continuously verifies everything that this site needs to serve, to be promoted and to rejoin (docs/how-to/monitoring.md#failover-readiness).
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import { type FailoverAgentOptions, requireReplication } from "../loop/options.ts";
@@ -32,7 +32,7 @@ export interface ReadinessChecks {
   /** The store revision of the replication password that this site uses, or null if it has none. */
   passwordRevision(): number | null;
   /** Opens this site's databases now, and returns their problems. */
-  recheckDatabases(signal: AbortSignal): Promise<readonly SiteProblem[]>;
+  recheckDatabases(signal: AbortSignal): Promise<readonly Problem[]>;
   run(): Promise<unknown>;
 }
 
@@ -94,7 +94,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     return [];
   }
 
-  function siteProblems(): SiteProblem[] {
+  function siteProblems(): Problem[] {
     const reading = context.poller.observed();
     return [...context.problems.all(), ...((reading.kind === "known" && reading.value.problems) || [])];
   }
@@ -150,7 +150,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
           },
         ]),
   ];
-  const applies = ({ code }: SiteProblem) =>
+  const applies = ({ code }: Problem) =>
     plan.candidates.includes(site) || !PROMOTION_ONLY_CODES.includes(code);
   const recurringChecks = allChecks.map((check) => {
     const run: ReadinessCheck["run"] = async (signal) => (await check.run(signal))?.filter(applies) ?? null;

@@ -1,5 +1,5 @@
 // Runs one readiness check periodically, and records when it last had a result.
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, isFailing, type Problem } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -11,7 +11,7 @@ export interface ReadinessCheck {
   readonly intervalMs: number;
   readonly timeoutMs?: number;
   /** Resolves to null if the check was inconclusive. */
-  readonly run: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+  readonly run: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
   /** Identifies what a result applies to. If it changes, the check runs again at once. */
   readonly subject?: () => string;
 }
@@ -38,8 +38,8 @@ export function recurringCheck(
   let verified: { readonly subject: string; readonly atMs: number } | null = null;
   let failures = 0;
 
-  const failureProblems = (cause: unknown): SiteProblem[] => [
-    blockingProblem(
+  const failureProblems = (cause: unknown): Problem[] => [
+    failing(
       "CHECK_FAILED",
       `the readiness check of ${check.name} failed: ${errorMessage(cause)}`,
       "remove that cause; if the site is overloaded, reduce its load",
@@ -52,8 +52,7 @@ export function recurringCheck(
       failureProblems,
     );
     if (signal.aborted) return 0;
-    const hasFailed =
-      results?.some(({ severity, peer }) => severity === "blocking" || peer !== undefined) ?? true;
+    const hasFailed = results?.some((problem) => isFailing(problem) || problem.peer !== undefined) ?? true;
     failures = hasFailed ? failures + 1 : 0;
     // One failure may be a restart or a stall. It is reported when the next run confirms it.
     if (results !== null && failures !== 1) {

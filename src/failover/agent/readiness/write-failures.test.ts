@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { problemJson } from "../../../core/problem.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { startLog } from "../../../platform/runtime/log.ts";
 import { reserveNonces } from "../lease/nonces.ts";
@@ -15,8 +16,10 @@ const writeToFullDisk = () => writeFile("/dev/full", "text");
 test("a failed write is a blocking problem until it succeeds, and other errors are thrown", async () => {
   const problems = newProblemBoard(log);
   assert.equal(await tryWriting(problems, "recovery.json", writeToFullDisk()), false);
-  assert.partialDeepStrictEqual(problems.all(), [{ code: "AGENT_CANNOT_WRITE", severity: "blocking" }]);
-  assert.match(problems.all()[0]?.cause ?? "", /recovery\.json: ENOSPC/);
+  assert.partialDeepStrictEqual(problems.all().map(problemJson), [
+    { code: "AGENT_CANNOT_WRITE", severity: "failing" },
+  ]);
+  assert.match(problems.all()[0]?.what ?? "", /recovery\.json: ENOSPC/);
   assert.equal(await tryWriting(problems, "recovery.json", Promise.resolve()), true);
   assert.deepEqual(problems.all(), []);
   await assert.rejects(tryWriting(problems, "recovery.json", Promise.reject(new RangeError())), RangeError);

@@ -1,6 +1,6 @@
 // Keeps a loop of the agent running when a write of its own files fails, and reports that in the status until the write succeeds.
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
-import { blockingProblem } from "../../../core/failover/site-problem.ts";
+import { failing } from "../../../core/problem.ts";
 import { orDiskFailure, diskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import type { ProblemBoard } from "./problem-board.ts";
 
@@ -16,9 +16,7 @@ export async function tryWriting(
   const failures = outcome.kind === "done" ? [] : [outcome.failure];
   problems.report(
     `writing ${subject}`,
-    failures.map(({ what, next }) =>
-      blockingProblem(CODE, `the agent cannot write ${subject}: ${what}`, next),
-    ),
+    failures.map(({ what, next }) => failing(CODE, `the agent cannot write ${subject}: ${what}`, next)),
   );
   return outcome.kind === "done";
 }

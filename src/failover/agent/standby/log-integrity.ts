@@ -5,7 +5,7 @@
 //   received ──sealed, with everything applied──► applied, which survives a restart ──about to follow──► received
 //   received ──another process runs──► in doubt ◄──the position goes back── any
 import { OutlastError, type Reading } from "../../../core/outcome.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import type { MemberObservation, MemberSpec, ReplicationView } from "../../../engines/contracts/engine.ts";
 import { trackSustainedCondition } from "../../../engines/shared/sustained-condition.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -45,8 +45,8 @@ const REPORT_AFTER_MS = 3_000;
 const covers = (intact: AgentMetadata["intactLog"], process: string | null): boolean =>
   intact !== null && (intact.kind === "applied" || intact.process === process);
 
-const incompleteLogProblem = (primary: string, obstacle: string | null): SiteProblem =>
-  warningProblem(
+const incompleteLogProblem = (primary: string, obstacle: string | null): Problem =>
+  warning(
     "RELAY_LOG_DISCARDED",
     `this standby has restarted and not caught up with ${primary} since, so it may lack commits that it acknowledged, and a failover cannot rely on it${obstacle === null ? "" : ` (${obstacle})`}`,
     `let it replicate from ${primary}; if ${primary} is down, start it, or accept the possible loss with 'outlast failover --allow-data-loss --reason TEXT'`,

@@ -63,9 +63,9 @@ for (const [name, facts, expected] of CASES)
   });
 
 test("the remedy names the command, or the disk space to free", () => {
-  assert.match(decideRejoin({ ...FACTS, isManual: true }).problem.remedy, /outlast reinitialise rome/);
+  assert.match(decideRejoin({ ...FACTS, isManual: true }).problem.next, /outlast reinitialise rome/);
   const full = decideRejoin({ ...FACTS, failedAttempts: { reseed: failed(1, "NO_SPACE_FOR_CLONE") } });
-  assert.match(full.problem.remedy, /^free 9 MB there/);
+  assert.match(full.problem.next, /^free 9 MB there/);
 });
 
 test("the backoff doubles up to ten minutes, and up to 30 s if an attempt transfers nothing", () => {

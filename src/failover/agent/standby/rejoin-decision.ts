@@ -1,7 +1,7 @@
 // Decides how a standby that cannot stream comes back: from the WAL archive, by a reseed, or after an operator has acted. Pure.
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import type { Failure } from "../../../core/outcome.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 
 export type RejoinMethod = "catch-up" | "reseed";
 
@@ -27,7 +27,7 @@ export interface RejoinInputs {
 
 export interface RejoinDecision {
   readonly kind: RejoinMethod | "wait";
-  readonly problem: SiteProblem;
+  readonly problem: Problem;
 }
 
 /** The archiver may be just about to store the missing WAL, and a reseed costs much more than another attempt. */
@@ -62,7 +62,7 @@ export function decideRejoin(inputs: RejoinInputs): RejoinDecision {
     remedy: string,
   ): RejoinDecision => ({
     kind,
-    problem: { code, severity: "blocking", cause: `${cause}${detail}`, remedy },
+    problem: failing(code, `${cause}${detail}`, remedy),
   });
   const triesArchive = canCatchUp && (archiveFailures?.count ?? 0) < CATCH_UP_ATTEMPTS;
   if (triesArchive)

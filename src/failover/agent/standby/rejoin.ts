@@ -5,6 +5,7 @@
 //
 // Both end as soon as the epoch changes or another action is requested. Actions run one at a time, so a seal begins only after that.
 import { once } from "node:events";
+import { failing } from "../../../core/problem.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
 import { runUntilObsolete } from "../../../platform/runtime/poll.ts";
@@ -135,7 +136,7 @@ export function startRejoin(options: RejoinOptions): Rejoin {
             ...current.failedAttempts,
             [method]: { count, failure, atMs: clock.nowMs() },
           };
-          return requests.notYet(decide(current, source).problem.cause);
+          return requests.notYet(decide(current, source).problem.what);
         } finally {
           isBusy = false;
         }
@@ -178,7 +179,7 @@ export function startRejoin(options: RejoinOptions): Rejoin {
       current.stranded = stranded;
       const { kind, problem } = decide(current, source);
       if (kind === "reseed") return await attempt(kind, current, source, reseed);
-      if (kind === "wait" || walArchive === undefined) return requests.notYet(problem.cause);
+      if (kind === "wait" || walArchive === undefined) return requests.notYet(problem.what);
       const what = await attempt(kind, current, source, (cancelSignal) =>
         catchUp(walArchive, current, source, cancelSignal),
       );
@@ -189,7 +190,7 @@ export function startRejoin(options: RejoinOptions): Rejoin {
       episode?.epoch === epoch && episode.stranded.kind !== "behind" ? episode.stranded : null,
     reportStopped(cause) {
       const remedy = `run ${reinitialiseCommand(spec.name)}`;
-      problems.report(SOURCE, [{ code: "REPLICATION_STOPPED", severity: "blocking", cause, remedy }]);
+      problems.report(SOURCE, [failing("REPLICATION_STOPPED", cause, remedy)]);
     },
     markResolved() {
       if (isBusy) return;

@@ -23,7 +23,7 @@ const PLANNED = {
 };
 const found = (change: Partial<ReplayState>) =>
   replayProblems({ ...WELL, ...change })
-    .map(({ code, severity }) => `${code} ${severity}`)
+    .map(({ code, severity = "failing" }) => `${code} ${severity}`)
     .join();
 
 test("a standby that replays as planned has no problem", () => {
@@ -33,29 +33,29 @@ test("a standby that replays as planned has no problem", () => {
 
 test("a delay or a pause fails the status only if a failover depends on this standby", () => {
   assert.equal(found({ delayMs: 1 }), "APPLY_DELAY_NOT_IN_PLAN warning");
-  assert.equal(found({ delayMs: 1, isSpare: false }), "APPLY_DELAY_NOT_IN_PLAN blocking");
-  assert.equal(found({ delayMs: 1, isVoter: true }), "APPLY_DELAY_NOT_IN_PLAN blocking");
-  assert.equal(found({ isPaused: true, isSpare: false }), "REPLAY_PAUSED blocking");
+  assert.equal(found({ delayMs: 1, isSpare: false }), "APPLY_DELAY_NOT_IN_PLAN failing");
+  assert.equal(found({ delayMs: 1, isVoter: true }), "APPLY_DELAY_NOT_IN_PLAN failing");
+  assert.equal(found({ isPaused: true, isSpare: false }), "REPLAY_PAUSED failing");
   assert.equal(found({ ...PLANNED, isPaused: true }), "REPLAY_PAUSED warning");
 });
 
 test("a planned delay that is not in force fails the status, and one that waits to reconnect warns", () => {
-  assert.equal(found({ ...PLANNED, delayMs: 0 }), "APPLY_DELAY_DIFFERS blocking");
+  assert.equal(found({ ...PLANNED, delayMs: 0 }), "APPLY_DELAY_DIFFERS failing");
   assert.equal(found({ ...PLANNED, isStreaming: false }), "DELAYED_STANDBY_NOT_STREAMING warning");
 });
 
 test("a backlog fails the status once it exceeds the RTO objective on a standby that is needed", () => {
   assert.equal(found({ backlogMs: 6_000, isVoter: true }), "REPLAY_BEHIND warning");
-  assert.equal(found({ backlogMs: 31_000, isVoter: true }), "REPLAY_BEHIND blocking");
+  assert.equal(found({ backlogMs: 31_000, isVoter: true }), "REPLAY_BEHIND failing");
   assert.equal(found({ backlogMs: 31_000 }), "REPLAY_BEHIND warning");
 });
 
 test("a replica's error is quoted, and fails the status check if the engine does not retry", () => {
   const reported = (isPermanent: boolean) =>
     replicationErrorProblems("rome", { message: "error 2026: TLS", isPermanent }).map(
-      ({ code, severity, cause }) => [code, severity, cause.endsWith("error 2026: TLS")],
+      ({ code, severity = "failing", what }) => [code, severity, what.endsWith("error 2026: TLS")],
     );
   assert.deepEqual(reported(false), [["REPLICATION_CONNECTION_FAILS", "warning", true]]);
-  assert.deepEqual(reported(true), [["REPLICATION_STOPPED", "blocking", true]]);
+  assert.deepEqual(reported(true), [["REPLICATION_STOPPED", "failing", true]]);
   assert.deepEqual(replicationErrorProblems("rome", undefined), []);
 });

@@ -1,12 +1,7 @@
 // Reports a standby whose WAL replay is delayed, paused, far behind or failing, with what that means for a failover (docs/how-to/operate.md).
 import type { Reading } from "../../../core/outcome.ts";
 import { type Plan, siteOf } from "../../../core/plan/plan.ts";
-import {
-  blockingProblem,
-  type SiteProblem,
-  unpromotableProblem,
-  warningProblem,
-} from "../../../core/failover/site-problem.ts";
+import { failing, type Problem, unpromotableProblem, warning } from "../../../core/problem.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import { formatDurationMs as show } from "../../../core/text/units.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
@@ -40,10 +35,10 @@ export interface ReplayState {
   readonly recoveryTimeMs: number;
 }
 
-export function replayProblems(replayState: ReplayState): SiteProblem[] {
+export function replayProblems(replayState: ReplayState): Problem[] {
   const { delayMs, plannedDelayMs, backlogMs, backlogBytes, isCandidate, isVoter, isSpare } = replayState;
   const isNeeded = isVoter || (isCandidate && !isSpare);
-  const severity = isNeeded ? "blocking" : "warning";
+  const problem = isNeeded ? failing : warning;
   const effect = isVoter
     ? "; it is still a synchronous standby, so a failover may have to wait for it"
     : isNeeded
@@ -51,52 +46,45 @@ export function replayProblems(replayState: ReplayState): SiteProblem[] {
       : "";
   if (replayState.isPaused)
     return [
-      {
-        code: "REPLAY_PAUSED",
-        severity,
-        cause: `WAL replay is paused, so this standby cannot be promoted${effect}`,
-        remedy: "run SELECT pg_wal_replay_resume() on this standby",
-      },
+      problem(
+        "REPLAY_PAUSED",
+        `WAL replay is paused, so this standby cannot be promoted${effect}`,
+        "run SELECT pg_wal_replay_resume() on this standby",
+      ),
     ];
   if (plannedDelayMs > 0 && delayMs !== plannedDelayMs)
     return [
-      {
-        code: "APPLY_DELAY_DIFFERS",
-        severity: "blocking",
-        cause: `the plan's applyDelay is ${show(plannedDelayMs)}, but the server runs with ${show(delayMs)}`,
-        remedy: "stop this site's agent, which stops the server, and start it again",
-      },
+      failing(
+        "APPLY_DELAY_DIFFERS",
+        `the plan's applyDelay is ${show(plannedDelayMs)}, but the server runs with ${show(delayMs)}`,
+        "stop this site's agent, which stops the server, and start it again",
+      ),
     ];
   if (delayMs > 0 && isCandidate)
     return [
-      {
-        code: "APPLY_DELAY_NOT_IN_PLAN",
-        severity,
-        cause: `recovery_min_apply_delay is ${show(delayMs)} but the plan has no applyDelay here, so this standby is not promoted${effect}`,
-        remedy:
-          "on this standby run ALTER SYSTEM SET recovery_min_apply_delay = 0 and SELECT pg_reload_conf(), or give the site an applyDelay in the plan",
-      },
+      problem(
+        "APPLY_DELAY_NOT_IN_PLAN",
+        `recovery_min_apply_delay is ${show(delayMs)} but the plan has no applyDelay here, so this standby is not promoted${effect}`,
+        "on this standby run ALTER SYSTEM SET recovery_min_apply_delay = 0 and SELECT pg_reload_conf(), or give the site an applyDelay in the plan",
+      ),
     ];
   if (delayMs > 0)
     return replayState.isStreaming
       ? []
       : [
-          {
-            code: "DELAYED_STANDBY_NOT_STREAMING",
-            severity: "warning",
-            cause: `this delayed standby reconnects only after it has replayed the WAL that it has, which takes up to ${show(delayMs)}`,
-            remedy: `keep ${show(delayMs)} of WAL on the primary (wal_keep_size) or in the WAL archive`,
-          },
+          warning(
+            "DELAYED_STANDBY_NOT_STREAMING",
+            `this delayed standby reconnects only after it has replayed the WAL that it has, which takes up to ${show(delayMs)}`,
+            `keep ${show(delayMs)} of WAL on the primary (wal_keep_size) or in the WAL archive`,
+          ),
         ];
   if (backlogMs <= REPLAY_BACKLOG_MAX_MS) return [];
   return [
-    {
-      code: "REPLAY_BEHIND",
-      severity: backlogMs > replayState.recoveryTimeMs ? severity : "warning",
-      cause: `replay is ${Math.round(backlogMs / 1_000)} s behind what this standby has received (${backlogBytes} bytes of WAL, or transactions for MariaDB), and a promotion has to replay it first${effect}`,
-      remedy:
-        "end queries on this standby that block replay (max_standby_streaming_delay), or reduce the primary's write load",
-    },
+    (backlogMs > replayState.recoveryTimeMs ? problem : warning)(
+      "REPLAY_BEHIND",
+      `replay is ${Math.round(backlogMs / 1_000)} s behind what this standby has received (${backlogBytes} bytes of WAL, or transactions for MariaDB), and a promotion has to replay it first${effect}`,
+      "end queries on this standby that block replay (max_standby_streaming_delay), or reduce the primary's write load",
+    ),
   ];
 }
 
@@ -104,16 +92,16 @@ export function replayProblems(replayState: ReplayState): SiteProblem[] {
 export function replicationErrorProblems(
   site: string,
   error: MemberObservation["replicationError"],
-): SiteProblem[] {
+): Problem[] {
   if (error === undefined) return [];
   return [
     error.isPermanent
-      ? (error.stopsReplay === true ? unpromotableProblem : blockingProblem)(
+      ? (error.stopsReplay === true ? unpromotableProblem : failing)(
           "REPLICATION_STOPPED",
           `replication has stopped with ${error.message}`,
           `remove the cause${error.resumeAdvice === undefined ? "" : ` and ${error.resumeAdvice}`}; or, if there is a primary and it has lost no data, reseed this standby with ${reinitialiseCommand(site)}`,
         )
-      : warningProblem(
+      : warning(
           "REPLICATION_CONNECTION_FAILS",
           `this standby cannot connect to its source: ${error.message}`,
           "check that the primary is running, and that its replication port is open to this site",
@@ -144,7 +132,7 @@ export function startReplayMonitor(options: ReplayMonitorOptions): ReplayMonitor
   let estimate: ReplayEstimate | null = null;
   let previouslyFlushed = 0;
 
-  function problemsOf(observed: Reading<MemberObservation>): SiteProblem[] {
+  function problemsOf(observed: Reading<MemberObservation>): Problem[] {
     const replication = observed.kind === "known" ? observed.value.replication : undefined;
     const nowMs = clock.nowMs();
     backlog = replication?.inRecovery === true ? trackReplay(backlog, replication, nowMs) : undefined;

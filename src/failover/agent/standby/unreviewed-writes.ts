@@ -1,8 +1,7 @@
 // Warns of acknowledged writes that a site had to give up outside an ordinary failover, and of the problems of a backup that it has
 // restored, until an operator removes the notice.
 import { join } from "node:path";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
-import type { Problem } from "../../../core/problem.ts";
+import { type Problem, unverified, warning } from "../../../core/problem.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { currentHost } from "../../host.ts";
@@ -34,13 +33,11 @@ async function note({ dataDirectory, log }: NoticeOptions, name: string, cause: 
 export const noteUnreviewedWrites = (options: NoticeOptions, cause: string): Promise<void> =>
   note(options, WRITES_NOTICE, cause);
 
-export async function unreviewedWriteProblems(dataDirectory: string): Promise<SiteProblem[]> {
+export async function unreviewedWriteProblems(dataDirectory: string): Promise<Problem[]> {
   const file = join(dataDirectory, WRITES_NOTICE);
   const causes = await readCauses(file);
   const remedy = `look for writes that you need in ${dataDirectory}, under divergent/ and member-before-*, then remove ${file}`;
-  return causes.length === 0
-    ? []
-    : [warningProblem("DIVERGENT_WRITES_UNREVIEWED", causes.join("; "), remedy)];
+  return causes.length === 0 ? [] : [warning("DIVERGENT_WRITES_UNREVIEWED", causes.join("; "), remedy)];
 }
 
 const summarise = (causes: readonly string[]): string =>
@@ -53,21 +50,19 @@ export async function noteRestoreProblems(
   description: string,
   problems: readonly Problem[],
 ): Promise<string> {
-  for (const { code, cause, remedy } of problems) {
-    const line = `${description}: ${cause} (${code}); ${remedy}`.replaceAll("\n", " ");
+  for (const { code, what, next } of problems) {
+    const line = `${description}: ${what} (${code}); ${next}`.replaceAll("\n", " ");
     options.log.warning(line);
     await note(options, RESTORE_NOTICE, line);
   }
-  const causes = problems.map(({ code, cause }) => `${cause} (${code})`);
+  const causes = problems.map(({ code, what }) => `${what} (${code})`);
   return causes.length === 0 ? description : `${description}; warning: ${summarise(causes)}`;
 }
 
-export async function unreviewedRestoreProblems(dataDirectory: string): Promise<SiteProblem[]> {
+export async function unreviewedRestoreProblems(dataDirectory: string): Promise<Problem[]> {
   const file = join(dataDirectory, RESTORE_NOTICE);
   const causes = await readCauses(file);
   const cause = `a failover restored ${summarise(causes)}`;
   const remedy = `review each problem in ${file}, then remove that file`;
-  return causes.length === 0
-    ? []
-    : [{ ...warningProblem("RESTORE_UNREVIEWED", cause, remedy), unverified: true }];
+  return causes.length === 0 ? [] : [unverified("RESTORE_UNREVIEWED", cause, remedy)];
 }

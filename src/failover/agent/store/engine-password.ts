@@ -5,7 +5,7 @@ import { chown } from "node:fs/promises";
 import { orThrow } from "../../../core/outcome.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { invalidJoinToken, workloadSecret } from "../../../platform/certificates/join-token.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
@@ -174,8 +174,8 @@ export async function replaceExposedPassword(
 export function newExposedPasswordCheck(
   storeClient: Pick<StoreClient, "readKeys" | "excessRoundTripMs">,
   canRotate: boolean,
-): (signal: AbortSignal) => Promise<SiteProblem[]> {
-  const problem = warningProblem(
+): (signal: AbortSignal) => Promise<Problem[]> {
+  const problem = unverified(
     "PASSWORD_EXPOSED",
     "the sites' password was not replaced when the workload changed to TLS, so others may know it",
     canRotate
@@ -188,6 +188,6 @@ export function newExposedPasswordCheck(
     const read = await storeClient.readKeys({ keys: [KEY] }, signal);
     const value = read.kind === "done" ? read.value.entries.find(({ key }) => key === KEY)?.value : undefined;
     if (value !== undefined) stored = value.startsWith(NONCE_PREFIX) ? "nonce" : "password";
-    return stored === "password" ? [{ ...problem, unverified: true }] : [];
+    return stored === "password" ? [problem] : [];
   };
 }

@@ -1,5 +1,5 @@
 // Tracks the data losses that exceed the RPO objective, and records an operator's review of them for `outlast review`.
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Problem } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { unreviewedLosses } from "../../state-machine/workflows/loss-review.ts";
@@ -20,7 +20,7 @@ export interface LossReviewOptions {
 export interface LossReview {
   readonly review: NonNullable<WorkflowHandlers["reviewLoss"]>;
   /** Empty except at the primary's site, so that each loss is reported once. */
-  unreviewed(): readonly SiteProblem[];
+  unreviewed(): readonly Problem[];
   run(): Promise<void>;
 }
 
@@ -29,7 +29,7 @@ const POLL_MS = 5_000;
 
 export function startLossReview(options: LossReviewOptions): LossReview {
   const { site, history, historyRecorder, decisions, clock, signal } = options;
-  let unreviewed: readonly SiteProblem[] = [];
+  let unreviewed: readonly Problem[] = [];
 
   /** The last result stands while the store does not answer. */
   async function poll(): Promise<void> {

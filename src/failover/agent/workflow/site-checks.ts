@@ -1,6 +1,6 @@
 // Runs the checks that another agent requests before a switchover. They use new connections, because a firewall that was
 // changed a moment ago still passes the established ones.
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { isFailing, type Problem } from "../../../core/problem.ts";
 import type { Engine, MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -10,7 +10,7 @@ export interface SiteChecksOptions {
   readonly engine: Pick<Engine, "attach">;
   readonly spec: MemberSpec;
   /** Opens this site's databases again. */
-  readonly recheckDatabases: (signal: AbortSignal) => Promise<readonly SiteProblem[]>;
+  readonly recheckDatabases: (signal: AbortSignal) => Promise<readonly Problem[]>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -52,8 +52,8 @@ export function createSiteCheck({
   }
 
   async function openDatabases(timeoutSignal: AbortSignal): Promise<string | null> {
-    const problem = (await recheckDatabases(timeoutSignal)).find(({ severity }) => severity === "blocking");
-    return problem === undefined ? null : `${problem.cause}; ${problem.remedy}`;
+    const problem = (await recheckDatabases(timeoutSignal)).find(isFailing);
+    return problem === undefined ? null : `${problem.what}; ${problem.next}`;
   }
 
   return (site) => {

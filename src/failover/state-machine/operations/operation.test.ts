@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { externalCode } from "../../../core/outcome.ts";
+import { failing, warning } from "../../../core/problem.ts";
 import {
   type RoutineOperation,
   type OperationRequest,
@@ -138,16 +138,12 @@ const standby = (name: string, more: Partial<SwitchoverCandidate> = {}): Switcho
   meetsSyncRequirement: true,
   ...more,
 });
-const problem = (severity: "blocking" | "warning") => [
-  { code: externalCode("DISK"), severity, cause: "the disk is full", remedy: "free space" },
-];
+const problem = (build: typeof failing) => [build("DISK_FULL", "the disk is full", "free space")];
 
 test("the best target is the eligible standby with the least lag, else the plan's preference", () => {
   assert.equal(bestSwitchoverTarget([standby("b", { lagBytes: 900 }), standby("c")]), "b");
-  assert.equal(bestSwitchoverTarget([standby("b", { problems: problem("warning") }), standby("c")]), "b");
-  const unusable = [
-    { code: "DATABASE_UNUSABLE", severity: "blocking", cause: "no locale", remedy: "" },
-  ] as const;
+  assert.equal(bestSwitchoverTarget([standby("b", { problems: problem(warning) }), standby("c")]), "b");
+  const unusable = [failing("DATABASE_UNUSABLE", "no locale", "")];
   const impaired = standby("b", { problems: unusable });
   assert.equal(bestSwitchoverTarget([ignoringSharedImpairments(impaired, unusable), standby("c")]), "b");
   assert.equal(bestSwitchoverTarget([ignoringSharedImpairments(impaired, []), standby("c")]), "c");
@@ -155,7 +151,7 @@ test("the best target is the eligible standby with the least lag, else the plan'
   for (const [unfit, cause, evenIfNamed] of [
     [{ promote: "never" }, /promote: never/, true],
     [{ applyDelayMs: 60_000 }, /delayed standby/, true],
-    [{ problems: problem("blocking") }, /the disk is full; free space/, true],
+    [{ problems: problem(failing) }, /the disk is full; free space/, true],
     [{ problems: null }, /does not answer/, false],
     [{ isFenced: true }, /fenced/, false],
     [{ lagBytes: null }, /does not stream/, false],

@@ -1,6 +1,6 @@
 // Decides which failovers have lost more than the RPO objective allows and await an operator's review. Pure.
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
-import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import type { LossReviewRecord } from "./history-records.ts";
 import { AUTOMATIC_REQUESTER } from "./steps.ts";
 
@@ -58,11 +58,11 @@ function describeKnownLoss({ reallyLost, predictedLoss, emptiedTables }: AgentHi
   return reallyLost === null ? emptied : `${emptied}, and ${reallyLost.words}`;
 }
 
-export const unreviewedLosses = (entries: readonly AgentHistoryEntry[]): SiteProblem[] =>
+export const unreviewedLosses = (entries: readonly AgentHistoryEntry[]): Problem[] =>
   entries
     .filter(({ needsReview }) => needsReview === true)
     .map((entry) =>
-      blockingProblem(
+      failing(
         "DATA_LOSS_UNREVIEWED",
         `the failover to epoch ${entry.epoch} lost more than the RPO objective allows: ${describeKnownLoss(entry)}`,
         "see 'outlast history' and recover the writes that you need, then run 'outlast review --reason TEXT'",

@@ -1,5 +1,5 @@
 // Which standbys a switchover may move the primary to, and which of them is best. Pure.
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { isFailing, type Problem } from "../../../core/problem.ts";
 
 export interface SwitchoverCandidate {
   readonly name: string;
@@ -7,7 +7,7 @@ export interface SwitchoverCandidate {
   /** From the plan, or as its agent reports it. */
   readonly applyDelayMs?: number | undefined;
   /** Null if the site's agent does not respond. */
-  readonly problems: readonly SiteProblem[] | null;
+  readonly problems: readonly Problem[] | null;
   /** Why a check made for this switchover failed, for example because other sites cannot connect to the site. */
   readonly precheckFailure?: string | null;
   readonly isFenced: boolean;
@@ -29,10 +29,10 @@ export function promotionRefusal({
 }: SwitchoverCandidate): string | null {
   if (applyDelayMs > 0) return `${name} is a delayed standby (it applies WAL ${applyDelayMs / 1_000} s late)`;
   if (promote === "never") return `${name} has 'promote: never' in the plan`;
-  const blockingProblem = problems?.find(({ severity }) => severity === "blocking");
+  const blockingProblem = problems?.find(isFailing);
   return blockingProblem === undefined
     ? precheckFailure
-    : `${name} cannot be promoted: ${blockingProblem.cause}; ${blockingProblem.remedy}`;
+    : `${name} cannot be promoted: ${blockingProblem.what}; ${blockingProblem.next}`;
 }
 
 /** Explains why the site could not become the primary if it received the lease now. Returns null if it could. */
@@ -52,14 +52,14 @@ const automaticChoiceRefusal = (candidate: SwitchoverCandidate): string | null =
 /** For a primary that must hand over: a database that it cannot open either is no reason against a standby. */
 export const ignoringSharedImpairments = (
   standby: SwitchoverCandidate,
-  primaryProblems: readonly SiteProblem[],
+  primaryProblems: readonly Problem[],
 ): SwitchoverCandidate => ({
   ...standby,
   problems:
     standby.problems?.filter(
-      ({ code, cause }) =>
+      ({ code, what }) =>
         code !== "DATABASE_UNUSABLE" ||
-        !primaryProblems.some((primaryProblem) => primaryProblem.cause === cause),
+        !primaryProblems.some((primaryProblem) => primaryProblem.what === what),
     ) ?? null,
 });
 

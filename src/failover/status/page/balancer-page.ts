@@ -1,4 +1,5 @@
 // Renders the status page of a plan that consists of a balancer alone. Pure.
+import { isFailing } from "../../../core/problem.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 import type { BalancerOnlyStatus } from "../../../network/balancer/status/assess.ts";
 import { describeDnsAnswer } from "../../../network/balancer/status/format.ts";
@@ -22,7 +23,7 @@ export function renderBalancerPage(status: BalancerOnlyStatus, at: string): stri
     at,
     ageMs: 0,
     findings: problems.map((problem) =>
-      findingOf(problem, `${problem.definite ? "Problem" : "Unverified"} at ${problem.location}`),
+      findingOf(problem, `${isFailing(problem) ? "Problem" : "Unverified"} at ${problem.where}`),
     ),
     healthy: "Every target passes its health check, and all DNS servers give the same answers.",
     facts: null,

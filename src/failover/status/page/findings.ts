@@ -1,5 +1,5 @@
 // Gives the problems of a workload and its backups their titles on the page. The page is green only if there is none. Pure.
-import { type Problem, worstFirst } from "../../../core/problem.ts";
+import { type Problem, severityOf, worstFirst } from "../../../core/problem.ts";
 import { workloadProblems } from "../problems.ts";
 import type { PageFinding } from "./frame.ts";
 import { type StatusPageSnapshot, STALE_AFTER_MS } from "./snapshot.ts";
@@ -17,10 +17,10 @@ const TITLES: Readonly<Partial<Record<string, readonly [certain: string, unknown
   WORKLOAD_UNHEALTHY: ["Objectives are not verified as met"],
 };
 
-function workloadTitle({ code, severity, location }: Problem): string {
-  if (code === "AGENT_SILENT") return `The agent at ${location} does not answer`;
+function workloadTitle({ code, severity, where }: Problem): string {
+  if (code === "AGENT_SILENT") return `The agent at ${where} does not answer`;
   const [certain, unknown = certain] = TITLES[code] ?? [];
-  const ofSite = `${{ failing: "Problem", unknown: "Unverified", warning: "Warning" }[severity]} at ${location}`;
+  const ofSite = `${{ failing: "Problem", unknown: "Unverified", warning: "Warning" }[severity ?? "failing"]} at ${where}`;
   return (severity === "unknown" ? unknown : certain) ?? ofSite;
 }
 
@@ -30,11 +30,11 @@ const BACKUP_TITLES = {
   warning: "Backups need attention",
 } as const;
 
-export const findingOf = ({ code, severity, cause, remedy }: Problem, title: string): PageFinding => ({
-  severity,
+export const findingOf = ({ code, severity, what, next }: Problem, title: string): PageFinding => ({
+  severity: severity ?? "failing",
   title,
-  detail: `${cause} (${code})`,
-  remedy,
+  detail: `${what} (${code})`,
+  remedy: next,
 });
 
 function ofBackups({ backups }: StatusPageSnapshot): PageFinding[] {
@@ -43,8 +43,8 @@ function ofBackups({ backups }: StatusPageSnapshot): PageFinding[] {
     return [{ severity: "unknown", title: BACKUP_TITLES.unknown, detail: backups.reason }];
   return backups.value.problems.map((problem) =>
     findingOf(
-      problem.location === null ? problem : { ...problem, cause: `${problem.location}: ${problem.cause}` },
-      BACKUP_TITLES[problem.severity],
+      problem.where === undefined ? problem : { ...problem, what: `${problem.where}: ${problem.what}` },
+      BACKUP_TITLES[severityOf(problem)],
     ),
   );
 }
@@ -59,7 +59,7 @@ export function pageFindings(snapshot: StatusPageSnapshot): readonly PageFinding
   const isSilent = status.sites.every(({ answers: isResponding }) => !isResponding);
   // One finding stands for all that follows from the silence, but the tunnel or a balancer may know its cause.
   const problems = workloadProblems(status).filter(
-    ({ location, code }) => !isSilent || (location !== null && code !== "AGENT_SILENT"),
+    ({ where, code }) => !isSilent || (where !== undefined && code !== "AGENT_SILENT"),
   );
   const workloadFindings: PageFinding[] = [
     ...(isSilent ? [{ severity: "unknown", title: "No agent answers", detail } as const] : []),

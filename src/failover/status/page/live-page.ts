@@ -116,8 +116,8 @@ async function readBackups(read: () => Promise<PlanBackupStatus>): Promise<Backu
     problem.severity === "unknown"
       ? {
           ...problem,
-          cause: "a check of the repository failed",
-          remedy: "'outlast backup status' prints the details",
+          what: "a check of the repository failed",
+          next: "'outlast backup status' prints the details",
         }
       : problem;
   return { ...backupStatus, problems: backupStatus.problems.map(withoutText) };

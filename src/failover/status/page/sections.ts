@@ -2,7 +2,7 @@
 import { actualLossLabel, historyKindLabel, historyOutcomeLabel } from "../../../core/api/history-labels.ts";
 import { formatCount, formatDuration } from "../../../core/text/quantities.ts";
 import { type Html, html } from "../../../core/text/html.ts";
-import { isBlocking } from "../readiness.ts";
+import { isFailing } from "../../../core/problem.ts";
 import { formatAge } from "../progress.ts";
 import { formatLagAmount } from "../status-lines.ts";
 import type { SiteStatus, WorkloadStatus } from "../workload-status.ts";
@@ -69,7 +69,7 @@ export function factsSection(snapshot: StatusPageSnapshot): Html {
 /** A site that the plan never promotes cannot take over, and nothing is wrong with it. */
 function readinessTone({ canTakeOver, problems }: SiteStatus): string {
   if (canTakeOver !== "no") return canTakeOver === "yes" ? "good" : "open";
-  return problems.some(isBlocking) ? "bad" : "";
+  return problems.some(isFailing) ? "bad" : "";
 }
 
 const notesOf = ({
@@ -84,7 +84,7 @@ const notesOf = ({
   remark,
   applyDelayMs === null ? null : `replay is delayed by ${formatAge(applyDelayMs)}`,
   pendingRestart.length === 0 ? null : `restart pending for ${pendingRestart.join(", ")}`,
-  ...problems.map(({ cause }) => cause),
+  ...problems.map(({ what }) => what),
 ];
 
 function siteRow(status: SiteStatus, { primary, lagUnit }: WorkloadStatus): Html {

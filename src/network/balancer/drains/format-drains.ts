@@ -1,4 +1,5 @@
 // Formats drain records for the route's status and for the history. Pure.
+import type { LocatedProblem } from "../../../core/problem.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
 import type { DrainStatus } from "../../../core/api/drains.ts";
 import type { DrainRecord } from "../../../core/routing/drain-log.ts";
@@ -26,9 +27,11 @@ export const sitesReportedDrained = (balancers: readonly { readonly drains?: Dra
   ),
 ];
 
-export const drainWarning = (site: string): { readonly cause: string; readonly remedy: string } => ({
-  cause: "the site is drained",
-  remedy: `when it may serve again, run 'outlast route enable ${site} -f plan.yaml'`,
+export const drainProblem = (site: string): LocatedProblem => ({
+  code: "SITE_DRAINED",
+  what: "the site is drained",
+  where: site,
+  next: `when it may serve again, run 'outlast route enable ${site} -f plan.yaml'`,
 });
 
 /** A drain moves clients from its site, and enabling moves them to it. */

@@ -1,34 +1,24 @@
 // Determines from the DNS servers' statuses whether a plan's DNS providers serve the current route. Pure.
+import { balancerProblem } from "../status/balancer-problem.ts";
+import type { LocatedProblem } from "../../../core/problem.ts";
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { externalCode } from "../../../core/outcome.ts";
 import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import type { BalancerReply } from "../balancer-client.ts";
 
-export interface ProviderProblem {
-  /** The site whose DNS server has the problem. */
-  readonly location: string;
-  readonly code: ErrorCode;
-  /** False if the provider's records could not be verified. */
-  readonly definite: boolean;
-  readonly cause: string;
-  readonly remedy: string;
-}
-
 /** Every site must be able to update every provider, because any site may be the one that survives. */
-export function providerProblems(plan: RoutingPlan, reply: BalancerReply<BalancerStatus>): ProviderProblem[] {
+export function providerProblems(plan: RoutingPlan, reply: BalancerReply<BalancerStatus>): LocatedProblem[] {
   const { kind, name: site } = reply.balancer;
   const names = kind === "dns" ? (plan.balancer.dnsProviders ?? []).map(dnsProviderName) : [];
-  return names.flatMap((name): ProviderProblem[] => {
-    const unverified = (because: string, remedy: string): ProviderProblem[] => [
-      {
-        location: site,
-        code: "DNS_PROVIDER_UNVERIFIED",
-        definite: false,
-        cause: `the DNS provider ${name} is not verified: ${because}`,
-        remedy,
-      },
+  return names.flatMap((name): LocatedProblem[] => {
+    const unverified = (because: string, next: string): LocatedProblem[] => [
+      balancerProblem(false)(
+        "DNS_PROVIDER_UNVERIFIED",
+        site,
+        `the DNS provider ${name} is not verified: ${because}`,
+        next,
+      ),
     ];
     if (reply.kind === "failed")
       return unverified(
@@ -43,17 +33,9 @@ export function providerProblems(plan: RoutingPlan, reply: BalancerReply<Balance
       );
     if (plane.problem != null) {
       const { code, what, next } = plane.problem;
-      const cause = `the DNS provider ${name} is failing: ${what}`;
       // Throttling is routine, and normally ends with the next attempt.
-      return [
-        {
-          location: site,
-          code: externalCode(code),
-          definite: code !== "DNS_PROVIDER_THROTTLED",
-          cause,
-          remedy: next,
-        },
-      ];
+      const problem = balancerProblem(code !== "DNS_PROVIDER_THROTTLED");
+      return [problem(externalCode(code), site, `the DNS provider ${name} is failing: ${what}`, next)];
     }
     return plane.serial === reply.value.route?.serial
       ? []

@@ -5,7 +5,7 @@
 // targets, its DNS port is open to this machine and to the other DNS servers, and all have this plan and the same route.
 // A known problem takes precedence over an unknown state.
 import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
-import { isHealthy, worstFirst } from "../../../core/problem.ts";
+import { isHealthy, type LocatedProblem, worstFirst } from "../../../core/problem.ts";
 import { PORTS, type RoutingPlan, hasWorkload } from "../../../core/plan/plan.ts";
 import { siteTargets } from "../../../core/plan/site-address.ts";
 import type { ReachabilityRow, SiteHealth } from "../../../core/routing/health.ts";
@@ -13,14 +13,13 @@ import type { RouteGroup } from "../../../core/routing/route.ts";
 import type { DnsReachability } from "../../../platform/protocols/dns/probe.ts";
 import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
 import type { BalancerReply } from "../balancer-client.ts";
-import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
+import { sitesReportedDrained, drainProblem } from "../drains/format-drains.ts";
 import { isSiteUp, siteVerdicts, senderOf } from "../health/observers.ts";
 import { applicableResults, probeSubjects } from "../health/probe-subject.ts";
 import { providerProblems } from "../providers/provider-status.ts";
 import { eligibleSites } from "../routing/policy.ts";
 import { planDifference } from "./settings.ts";
-import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
-import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import { balancerProblem } from "./balancer-problem.ts";
 import {
   commitProblems,
   failsOnlyCommitCheck,
@@ -70,7 +69,7 @@ export interface BalancerOnlyStatus {
   }[];
   /** From the first DNS server that has a route. */
   readonly routes: readonly RouteGroup[];
-  readonly problems: readonly BalancerProblem[];
+  readonly problems: readonly LocatedProblem[];
 }
 
 const problem = balancerProblem(true);
@@ -79,7 +78,7 @@ const unknownProblem = balancerProblem(false);
 export function assessBalancers(
   plan: RoutingPlan,
   observations: readonly BalancerObservation[],
-  tunnelProblems: readonly SiteTunnelProblem[] = [],
+  tunnelProblems: readonly LocatedProblem[] = [],
 ): BalancerOnlyStatus {
   const servers = observations.flatMap(({ reply }) =>
     reply.kind === "answered" && reply.balancer.kind === "dns" ? [reply.value] : [],
@@ -91,17 +90,11 @@ export function assessBalancers(
   const problems = worstFirst([
     ...splitBrainProblems(plan, rows),
     ...verdicts.filter(isProbed).flatMap((verdict) => siteProblems(verdict, rows)),
-    ...sitesReportedDrained(servers).map((site) =>
-      problem("SITE_DRAINED", site, drainWarning(site).cause, drainWarning(site).remedy),
-    ),
+    ...sitesReportedDrained(servers).map(drainProblem),
     ...observations.flatMap((each) => balancerProblems(plan, each, servers)),
     ...observations.flatMap((each) => unlistedTargetProblems(plan, each)),
-    ...observations
-      .flatMap(({ reply }) => (reply.kind === "answered" ? providerProblems(plan, reply) : []))
-      .concat(tunnelProblems)
-      .map(({ code, location, definite, cause, remedy }) =>
-        balancerProblem(definite)(code, location, cause, remedy),
-      ),
+    ...observations.flatMap(({ reply }) => (reply.kind === "answered" ? providerProblems(plan, reply) : [])),
+    ...tunnelProblems,
     ...blockedPeerProblems(plan, servers),
     ...uncheckedPeerProblems(servers),
     ...observations
@@ -138,7 +131,7 @@ export function assessBalancers(
 }
 
 /** The part of the list that one balancer can serve as metrics. A workload's sites are judged by their agents. */
-export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
+export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus): LocatedProblem[] {
   const rows = hasWorkload(plan) ? [] : applicableResults(probeSubjects(plan), newestRows([status]));
   const verdicts = rows.length === 0 ? [] : siteVerdicts(eligibleSites(plan), rows);
   return [
@@ -154,12 +147,12 @@ const viewsOf = (site: string, rows: readonly ReachabilityRow[]): SiteView[] =>
     row.sites.filter((health) => health.site === site).map((health) => ({ from: senderOf(row), health })),
   );
 
-function siteProblems(verdict: SiteHealth, rows: readonly ReachabilityRow[]): BalancerProblem[] {
+function siteProblems(verdict: SiteHealth, rows: readonly ReachabilityRow[]): LocatedProblem[] {
   const views = viewsOf(verdict.site, rows);
   return [...commitProblems(verdict.site, views, rows), ...targetProblems(verdict, views)];
 }
 
-function targetProblems(verdict: SiteHealth, views: readonly SiteView[]): BalancerProblem[] {
+function targetProblems(verdict: SiteHealth, views: readonly SiteView[]): LocatedProblem[] {
   const { site } = verdict;
   const down = views.filter(({ health }) => !isSiteUp(health));
   if (!isSiteUp(verdict))
@@ -238,7 +231,7 @@ function balancerProblems(
   plan: RoutingPlan,
   { reply, dns, tcp }: BalancerObservation,
   servers: readonly BalancerStatus[],
-): BalancerProblem[] {
+): LocatedProblem[] {
   const { name: balancerName, address } = reply.balancer;
   const missedBy = servers
     .filter(({ rows }) => !rows.some(({ row, fresh }) => fresh && senderOf(row) === balancerName))
@@ -258,9 +251,7 @@ function balancerProblems(
   }
   const difference = planDifference(plan, reply.value);
   return [
-    ...(difference === null
-      ? []
-      : [problem("BALANCER_PLAN_DIFFERS", balancerName, difference.cause, difference.remedy)]),
+    ...(difference === null ? [] : [{ ...difference, where: balancerName }]),
     ...(missedBy.length === 0
       ? []
       : [
@@ -287,7 +278,7 @@ function balancerProblems(
 }
 
 /** Checks the real answer, which another DNS server on the same address could be giving. */
-function unlistedTargetProblems(plan: RoutingPlan, { reply, dns }: BalancerObservation): BalancerProblem[] {
+function unlistedTargetProblems(plan: RoutingPlan, { reply, dns }: BalancerObservation): LocatedProblem[] {
   const listed = eligibleSites(plan).flatMap((site) => siteTargets(plan, site));
   const unlisted = (dns?.kind === "answered" ? dns.targets : []).filter(
     (target) => !listed.includes(canonicalAddress(target.toLowerCase())),
@@ -303,7 +294,7 @@ function unlistedTargetProblems(plan: RoutingPlan, { reply, dns }: BalancerObser
   ];
 }
 
-function routeProblems(servers: readonly BalancerStatus[]): BalancerProblem[] {
+function routeProblems(servers: readonly BalancerStatus[]): LocatedProblem[] {
   const weightsOf = ({ route }: BalancerStatus): string =>
     JSON.stringify(
       route?.groups.map(({ region, weights }) => [

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { severityOf } from "../../../core/problem.ts";
 import { exampleBalancerPlan } from "../plan-example.ts";
 import { commitProblems, splitBrainProblems } from "./commit-problems.ts";
 
@@ -15,7 +16,7 @@ const primaries = (...reports: readonly ReturnType<typeof up>[][]) =>
   splitBrainProblems(
     plan,
     reports.map((sites) => ({ sites })),
-  ).map(({ location }) => location);
+  ).map(({ where }) => where);
 
 test("a second primary is split brain even if its front-end is down", () => {
   assert.deepEqual(primaries([up("a"), downButCommits("b"), failsToCommit("c")]), ["a", "b"]);
@@ -34,7 +35,7 @@ test("several writable sites are healthy only if the plan says that they should 
     splitBrainProblems(
       { ...plan, balancer: { ...plan.balancer, commitCheck: { urls: {}, passwordFile: null, ...keys } } },
       [{ sites: [up("a"), up("b")] }],
-    )[0]?.severity;
+    ).map(severityOf)[0];
   assert.deepEqual([{ singlePrimary: true }, {}, { singlePrimary: false }].map(severityWith), [
     "failing",
     "unknown",

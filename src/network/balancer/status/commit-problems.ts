@@ -1,9 +1,11 @@
 // Lists the problems that the observers' commit checks have found. Pure.
+import { externalCode } from "../../../core/outcome.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { hasCommitFailureCode } from "../../../core/routing/commit-failure.ts";
 import type { ReachabilityRow, SiteHealth } from "../../../core/routing/health.ts";
 import { isSiteUp } from "../health/observers.ts";
-import { type BalancerProblem, balancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
+import type { LocatedProblem } from "../../../core/problem.ts";
+import { balancerProblem } from "./balancer-problem.ts";
 
 export interface SiteView {
   /** The observer. */
@@ -27,7 +29,7 @@ export function commitProblems(
   site: string,
   views: readonly SiteView[],
   rows: readonly Pick<ReachabilityRow, "sites">[],
-): BalancerProblem[] {
+): LocatedProblem[] {
   const hasPrimary = rows.some(({ sites }) =>
     sites.some((each) => each.site !== site && (isSiteUp(each) || each.commitFailure === undefined)),
   );
@@ -38,13 +40,16 @@ export function commitProblems(
     );
   return [...Map.groupBy(failures, ({ code }) => code).values()].flatMap((group) => {
     const observers = group.map(({ from }) => from).toSorted();
-    return group.slice(0, 1).map(({ code, cause, remedy }) =>
-      balancerProblemFrom(site, {
-        code,
-        what: `${cause} (seen from ${observers.join(", ")})`,
-        next: remedy,
-      }),
-    );
+    return group
+      .slice(0, 1)
+      .map(({ code, cause, remedy }) =>
+        balancerProblem(true)(
+          externalCode(code),
+          site,
+          `${cause} (seen from ${observers.join(", ")})`,
+          remedy,
+        ),
+      );
   });
 }
 
@@ -61,7 +66,7 @@ function primariesIn(report: readonly SiteHealth[]): SiteHealth[] {
 export function splitBrainProblems(
   { balancer: { commitCheck } }: RoutingPlan,
   rows: readonly Pick<ReachabilityRow, "sites">[],
-): BalancerProblem[] {
+): LocatedProblem[] {
   if (commitCheck === undefined || commitCheck.singlePrimary === false) return [];
   const committing = rows.flatMap((row) => primariesIn(row.sites));
   const sites = [...new Set(committing.map(({ site }) => site))].toSorted();

@@ -2,13 +2,14 @@
 import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
 import { hasWorkload, PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import type { DnsReachability } from "../../../platform/protocols/dns/probe.ts";
-import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import type { LocatedProblem } from "../../../core/problem.ts";
+import { balancerProblem } from "./balancer-problem.ts";
 
 const openPortRemedy = (transport: string, source: string): string =>
   `admit the clients' resolvers and ${source} to ${transport} port ${PORTS.dns} in this site's firewall, and in any firewall or security group in front of it`;
 
 /** `tcp` is the result of this machine's own probe. */
-export const tcpProbeProblems = (site: string, tcp: DnsReachability | undefined): BalancerProblem[] =>
+export const tcpProbeProblems = (site: string, tcp: DnsReachability | undefined): LocatedProblem[] =>
   tcp === undefined || tcp.kind === "reached"
     ? []
     : [
@@ -21,10 +22,7 @@ export const tcpProbeProblems = (site: string, tcp: DnsReachability | undefined)
       ];
 
 /** A workload's DNS servers are optional, so their problems are warnings. */
-export function blockedPeerProblems(
-  plan: RoutingPlan,
-  servers: readonly BalancerStatus[],
-): BalancerProblem[] {
+export function blockedPeerProblems(plan: RoutingPlan, servers: readonly BalancerStatus[]): LocatedProblem[] {
   const failures = servers.flatMap((server) =>
     (server.peerDns ?? []).flatMap(({ site, failures }) =>
       (failures ?? []).map((failure) => ({ ...failure, site, observer: balancerNameOf(server) })),
@@ -56,7 +54,7 @@ export const hasProbingPeer = (site: string, servers: readonly BalancerStatus[])
   peerResults(site, servers).length > 0;
 
 /** For a DNS server on this machine that has no probing peer. */
-export const checkedOnlyLocallyProblem = (site: string): BalancerProblem =>
+export const checkedOnlyLocallyProblem = (site: string): LocatedProblem =>
   balancerProblem(false)(
     "DNS_PORT_UNCHECKED",
     site,
@@ -65,7 +63,7 @@ export const checkedOnlyLocallyProblem = (site: string): BalancerProblem =>
   );
 
 /** A single DNS server has no peer. This machine's own query tests it. */
-export const uncheckedPeerProblems = (servers: readonly BalancerStatus[]): BalancerProblem[] =>
+export const uncheckedPeerProblems = (servers: readonly BalancerStatus[]): LocatedProblem[] =>
   servers
     .map(balancerNameOf)
     .filter((site) => hasProbingPeer(site, servers) && !isProbedByPeer(site, servers))

@@ -1,7 +1,7 @@
 // Presents the status of a plan that consists of a balancer alone as text, JSON, an exit code and metrics. Pure.
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
 import type { ExitCode } from "../../../core/outcome.ts";
-import { problemSamples, problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
+import { problemSamples, problemsExitCode, problemJson } from "../../../core/problem.ts";
 import { textTable } from "../../../core/text/text-table.ts";
 import type { BalancerOnlyStatus, DnsProbeResult } from "./assess.ts";
 
@@ -38,8 +38,8 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
       .join("\n"),
     problems
       .map(
-        ({ code, location, definite, cause, remedy }) =>
-          `${definite ? "problem" : "unknown"} ${location}: ${cause} (${code})\n  do: ${remedy}`,
+        ({ code, severity, where, what, next }) =>
+          `${severity === "unknown" ? "unknown" : "problem"} ${where}: ${what} (${code})\n  do: ${next}`,
       )
       .join("\n"),
   ]
@@ -49,7 +49,8 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
 
 /** The status as JSON and YAML output spell it. */
 export const balancerStatusJson = (status: BalancerOnlyStatus) => ({
-  ...withJsonProblems(status),
+  ...status,
+  problems: status.problems.map((each) => ({ ...problemJson(each), definite: each.severity !== "unknown" })),
   balancers: status.balancers.map(({ name, ...fields }) => ({ place: name, ...fields })),
 });
 
@@ -60,7 +61,7 @@ export const balancerStatusChangeKey = (status: BalancerOnlyStatus): string =>
     status.sites.map(({ state }) => state),
     status.balancers.map(({ responds, dns }) => [responds, dns?.kind]),
     status.routes.map(({ weights }) => weights),
-    status.problems.map(({ location, remedy }) => [location, remedy]),
+    status.problems.map(({ where, next }) => [where, next]),
   ]);
 
 export const balancerStatusSamples = ({ healthy, problems }: BalancerOnlyStatus): MetricSample[] => [

@@ -1,9 +1,11 @@
 // Lists the problems that one balancer can tell from its own status, without asking its peers. Pure.
+import { externalCode } from "../../../core/outcome.ts";
 import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
 import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { isRouteHeld } from "../routing/decide-route.ts";
-import { type BalancerProblem, balancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
+import type { LocatedProblem } from "../../../core/problem.ts";
+import { balancerProblem } from "./balancer-problem.ts";
 
 export const lacksRoute = ({ route }: BalancerStatus): boolean =>
   route === null ||
@@ -16,7 +18,7 @@ export const isUnusedDnsServer = (plan: RoutingPlan, { route, rows, health }: Ba
   rows.length + health.length === 0 &&
   (route?.groups ?? []).every(({ weights }) => Object.keys(weights).length === 0);
 
-function applicationProblems(status: BalancerStatus): BalancerProblem[] {
+function applicationProblems(status: BalancerStatus): LocatedProblem[] {
   const [hostname, ...others] = status.unreadyApplications ?? [];
   if (hostname === undefined) return [];
   const more = others.length === 0 ? "" : `, as do ${others.length} more names`;
@@ -31,13 +33,20 @@ function applicationProblems(status: BalancerStatus): BalancerProblem[] {
 }
 
 /** DNS providers are left to ../providers/provider-status.ts. */
-export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
+export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): LocatedProblem[] {
   const { route, planes } = status;
   const balancerName = balancerNameOf(status);
   const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
   const reportedProblems = [
     ...planes.flatMap(({ plane, problem }) =>
-      problem == null || providers.includes(plane) ? [] : balancerProblemFrom(balancerName, problem),
+      problem == null || providers.includes(plane)
+        ? []
+        : balancerProblem(problem.definite ?? true)(
+            externalCode(problem.code),
+            balancerName,
+            problem.what,
+            problem.next,
+          ),
     ),
     ...(status.duplicateSenders ?? []).map((site) =>
       balancerProblem(true)(

@@ -8,7 +8,7 @@ import { planDifference, settingDigests } from "./settings.ts";
 const running = exampleBalancerPlan();
 const status = { settings: settingDigests(running) } as BalancerStatus;
 const differenceAfter = (changes: Partial<RoutingPlan>) =>
-  planDifference({ ...running, ...changes }, status)?.cause ?? "none";
+  planDifference({ ...running, ...changes }, status)?.what ?? "none";
 
 test("a balancer that locates clients or ranks sites by an older plan is reported", () => {
   const regions = running.regions.map((region) => ({ ...region, prefixes: ["192.0.2.0/24"] }));

@@ -1,5 +1,6 @@
 // Detects a balancer that runs another version of the plan. A balancer reads its plan only when it starts. Pure.
 import { createHash } from "node:crypto";
+import type { Problem } from "../../../core/problem.ts";
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
 import { planDelay } from "../../../core/failover/link-timings.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
@@ -38,19 +39,15 @@ export function settingDigests(plan: RoutingPlan): Readonly<Record<string, strin
   return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, settingDigest(value)]));
 }
 
-export interface PlanDifference {
-  readonly cause: string;
-  readonly remedy: string;
-}
-
 /** Compares only the keys that the balancer reports, because it may run release 0.1.0. */
-export function planDifference(plan: RoutingPlan, { settings }: BalancerStatus): PlanDifference | null {
+export function planDifference(plan: RoutingPlan, { settings }: BalancerStatus): Problem | null {
   const differing = Object.entries(settingDigests(plan))
     .filter(([key, expected]) => (settings[key] ?? expected) !== expected)
     .map(([key]) => `spec.${key}`);
   if (differing.length === 0) return null;
   return {
-    cause: `the balancer runs a plan that differs from this file in ${differing.join(", ")}`,
-    remedy: "install the current plan there, and restart outlast-balancer.service",
+    code: "BALANCER_PLAN_DIFFERS",
+    what: `the balancer runs a plan that differs from this file in ${differing.join(", ")}`,
+    next: "install the current plan there, and restart outlast-balancer.service",
   };
 }

@@ -7,7 +7,7 @@ import {
   balancerNameOf,
 } from "../../../core/api/balancer.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
-import type { ProblemSeverity } from "../../../core/problem.ts";
+import { type LocatedProblem, type ProblemSeverity, severityField } from "../../../core/problem.ts";
 import type { SiteHealth } from "../../../core/routing/health.ts";
 import {
   type BalancerLocation,
@@ -15,30 +15,19 @@ import {
   callBalancer,
   planBalancers,
 } from "../balancer-client.ts";
-import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
-import { type ProviderProblem, providerProblems } from "../providers/provider-status.ts";
+import { sitesReportedDrained, drainProblem } from "../drains/format-drains.ts";
+import { providerProblems } from "../providers/provider-status.ts";
 import { senderOf } from "../health/observers.ts";
 import { blockedPeerProblems } from "./dns-port-problems.ts";
 import { newestRows } from "./newest-reports.ts";
 import { planDifference } from "./settings.ts";
 import { isUnusedDnsServer, ownBalancerProblems } from "./own-problems.ts";
 
-interface WorkloadBalancerProblem extends ProviderProblem {
-  /** The problem is only a warning while the agent at `location` is silent. */
-  readonly followsFromSiteLoss?: boolean;
-}
-
-export interface BalancerFindings {
-  readonly problems: readonly WorkloadBalancerProblem[];
-  /** These do not affect the workload's health. */
-  readonly warnings: readonly Omit<ProviderProblem, "definite">[];
-}
-
 /** Never rejects. */
 export async function queryBalancerFindings(
   plan: RoutingPlan,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-): Promise<BalancerFindings> {
+): Promise<LocatedProblem[]> {
   const replies = await Promise.all(
     planBalancers(plan).map((balancer) =>
       callBalancer(balancer, BALANCER_ROUTES.status.path, balancerStatusSchema, options),
@@ -64,17 +53,16 @@ const gatewayViews = (replies: readonly BalancerReply<BalancerStatus>[]): Gatewa
     ...statusesOf(replies, "gateway").map((gateway) => [balancerNameOf(gateway), gateway.health] as const),
   ]);
 
-const agentPortProblems = (views: GatewayViews): ProviderProblem[] =>
+const agentPortProblems = (views: GatewayViews): LocatedProblem[] =>
   [...views].flatMap(([gateway, sites]) =>
     sites.flatMap(({ site, agentError }) =>
       agentError === undefined
         ? []
         : {
-            location: site,
+            where: site,
             code: "AGENT_PORT_BLOCKED" as const,
-            definite: true,
-            cause: `${gateway} cannot reach the agent's port ${PORTS.agent} (${agentError})`,
-            remedy: `admit ${gateway} to port ${PORTS.agent} in this site's firewall, and in any firewall or security group in front of it`,
+            what: `${gateway} cannot reach the agent's port ${PORTS.agent} (${agentError})`,
+            next: `admit ${gateway} to port ${PORTS.agent} in this site's firewall, and in any firewall or security group in front of it`,
           },
     ),
   );
@@ -105,67 +93,54 @@ function silenceFindings(
   plan: RoutingPlan,
   replies: readonly BalancerReply<BalancerStatus>[],
   views: GatewayViews,
-): BalancerFindings {
+): LocatedProblem[] {
   const hasGateways = planBalancers(plan).some(({ kind }) => kind === "gateway");
   const servers = statusesOf(replies, "dns");
-  const findings = replies.flatMap((reply) => {
+  return replies.flatMap((reply) => {
     const { kind, name: balancerName, port } = reply.balancer;
     if (!hasGateways || reply.kind !== "failed" || views.has(balancerName)) return [];
-    const severity = silenceSeverity(plan, reply.balancer, servers, views);
     const site = plan.sites.find(
       ({ name, region }) => balancerName === name || balancerName === `gateway/${region}`,
     );
-    const problem: WorkloadBalancerProblem = {
+    return {
       // A workload's problems belong to sites, so a gateway's is listed at a site of its region, or else at the first.
-      location: (site ?? plan.sites[0])?.name ?? balancerName,
+      where: (site ?? plan.sites[0])?.name ?? balancerName,
       code: "BALANCER_SILENT",
-      definite: severity === "failing",
+      ...severityField(silenceSeverity(plan, reply.balancer, servers, views)),
       followsFromSiteLoss: site !== undefined,
-      cause:
+      what:
         kind === "dns"
           ? `the site's DNS server does not respond (${reply.reason})`
           : `${balancerName} does not respond (${reply.reason}), and no DNS server has a recent report from it`,
-      remedy: `check outlast-balancer.service${kind === "dns" ? "" : ` on ${balancerName}`}, and that this machine may connect to its port ${port}`,
+      next: `check outlast-balancer.service${kind === "dns" ? "" : ` on ${balancerName}`}, and that this machine may connect to its port ${port}`,
     };
-    return { problem, isWarning: severity === "warning" };
   });
-  return {
-    problems: findings.flatMap(({ problem, isWarning }) => (isWarning ? [] : problem)),
-    warnings: findings.flatMap(({ problem, isWarning }) => (isWarning ? problem : [])),
-  };
 }
 
 /** The workload fails if no DNS server that responds has a route, because its name would not follow a failover. Pure. */
 export function balancerFindings(
   plan: RoutingPlan,
   replies: readonly BalancerReply<BalancerStatus>[],
-): BalancerFindings {
+): LocatedProblem[] {
   const servers = statusesOf(replies, "dns");
   const views = gatewayViews(replies);
   const ownProblems = servers.flatMap((server) => ownBalancerProblems(plan, server));
   const withoutRoute = ownProblems.filter(({ code }) => code === "NO_ROUTE");
   const failing = withoutRoute.length === servers.length ? withoutRoute : [];
-  const silence = silenceFindings(plan, replies, views);
-  return {
-    problems: [
-      ...failing,
-      ...agentPortProblems(views),
-      ...replies.flatMap((reply) => providerProblems(plan, reply)),
-      ...silence.problems,
-    ],
-    warnings: [
-      ...ownProblems.filter((problem) => !failing.includes(problem)),
-      ...silence.warnings,
-      ...blockedPeerProblems(plan, servers),
-      ...sitesReportedDrained(servers).map(
-        (site) => ({ location: site, code: "SITE_DRAINED", ...drainWarning(site) }) as const,
-      ),
-      ...servers.flatMap((server) => {
-        const difference = planDifference(plan, server);
-        return difference === null
-          ? []
-          : [{ location: balancerNameOf(server), code: "BALANCER_PLAN_DIFFERS", ...difference } as const];
-      }),
-    ],
-  };
+  const warnings = [
+    ...ownProblems.filter((problem) => !failing.includes(problem)),
+    ...blockedPeerProblems(plan, servers),
+    ...sitesReportedDrained(servers).map(drainProblem),
+    ...servers.flatMap((server) => {
+      const difference = planDifference(plan, server);
+      return difference === null ? [] : { ...difference, where: balancerNameOf(server) };
+    }),
+  ];
+  return [
+    ...failing,
+    ...agentPortProblems(views),
+    ...replies.flatMap((reply) => providerProblems(plan, reply)),
+    ...warnings.map((problem) => ({ ...problem, severity: "warning" as const })),
+    ...silenceFindings(plan, replies, views),
+  ];
 }

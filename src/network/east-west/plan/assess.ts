@@ -152,8 +152,7 @@ export function assessEastWest(plan: EastWestPlan, reports: MemberReports): East
   const links = linkedPairs(expected).map(([one, other]) => assessLink(reports, one.name, other.name));
   const memberIssues = expected.flatMap((member) => memberProblems(plan, member, reports, expected));
   const unexplained = links.filter(
-    ({ between, state }) =>
-      state === "unknown" && !memberIssues.some(({ member }) => between.includes(member)),
+    ({ between, state }) => state === "unknown" && !memberIssues.some(({ where }) => between.includes(where)),
   );
   const problems = worstFirst([...memberIssues, ...unexplained.map(({ between }) => notQueried(...between))]);
   return { name: plan.name, healthy: isHealthy(problems), members, links, problems };

@@ -1,4 +1,5 @@
 // Formats the status and the verification of a plan's tunnel as text. Pure.
+import { isFailing } from "../../../core/problem.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { formatDuration } from "../../../core/text/quantities.ts";
 import { textTable } from "../../../core/text/text-table.ts";
@@ -19,8 +20,8 @@ const durationOf = (ms: number | null): string => (ms === null ? "-" : formatDur
 function problemSection(problems: readonly EastWestProblem[]): string[] {
   const grouped = Map.groupBy(problems, ({ code, what, next }) => `${what} (${code})\n  remedy: ${next}\n`);
   const lines = [...grouped].map(([text, group]) => {
-    const label = group.some(({ definite }) => definite) ? "PROBLEM" : "unknown";
-    return `${label} on ${[...new Set(group.map(({ member }) => member))].join(", ")}: ${text}`;
+    const label = group.some(isFailing) ? "PROBLEM" : "unknown";
+    return `${label} on ${[...new Set(group.map(({ where }) => where))].join(", ")}: ${text}`;
   });
   return lines.length === 0 ? [] : [lines.join("")];
 }

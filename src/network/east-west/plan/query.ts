@@ -1,8 +1,8 @@
 // Collects the reports of a plan's tunnel members, through this machine's own membership.
+import { type LocatedProblem, problemFromFailure } from "../../../core/problem.ts";
 import type { TunnelStatus } from "../../../core/api/tunnel.ts";
 import { type Outcome, OutlastError } from "../../../core/outcome.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { areLinked } from "../member.ts";
 import { fetchTunnelStatus } from "../tunnel-client.ts";
 import { assessEastWest, type MemberReports } from "./assess.ts";
@@ -73,50 +73,41 @@ export async function queryTunnelMembers(
   return reports;
 }
 
-/** A problem of the tunnel, as `outlast status` shows it for the site in `location`. */
-export interface SiteTunnelProblem extends Pick<SiteProblem, "code" | "cause" | "remedy"> {
-  readonly location: string;
-  readonly definite: boolean;
-}
-
 /** Never rejects. Sends no request if the plan has no tunnel. */
 export async function queryTunnelProblems(
   plan: RoutingPlan,
   options: TunnelQueryOptions,
-): Promise<SiteTunnelProblem[]> {
+): Promise<LocatedProblem[]> {
   if (!hasEastWest(plan)) return [];
   const self = findLocalMember(plan);
   const reports = await queryReachableMembers(plan, self, options);
   const sites = plan.sites.map(({ name }) => name);
-  if (reports === null) {
-    const { code, what, next } = tunnelNotRunning(plan);
-    return sites.map((site) => ({ location: site, definite: false, code, cause: what, remedy: next }));
-  }
+  if (reports === null)
+    return sites.map((where) => ({ ...problemFromFailure("unknown", tunnelNotRunning(plan)), where }));
   const isSiteOrSelf = (member: string): boolean => member === self?.name || sites.includes(member);
   const siteReports = new Map([...reports].filter(([member]) => isSiteOrSelf(member)));
   const isHost = (member: string): boolean =>
     planMembers(plan).some(({ name, kind }) => name === member && kind === "host");
   // The sites report their own links. Another workstation may be asleep or have an old plan, which harms no site.
   const ofOthers = assessEastWest(plan, reports).problems.filter(
-    ({ member, peer, definite, code }) =>
+    ({ where: member, otherEnd, severity, code }) =>
       !isSiteOrSelf(member) &&
-      peer === null &&
-      (!isHost(member) || (definite && code !== "EAST_WEST_PLAN_DIFFERS")),
+      otherEnd === null &&
+      (!isHost(member) || (severity !== "unknown" && code !== "EAST_WEST_PLAN_DIFFERS")),
   );
   const problems = [...assessEastWest(plan, siteReports).problems, ...ofOthers];
-  return problems.flatMap(({ member, peer, definite, code, what, next }) => {
+  return problems.flatMap(({ where: member, otherEnd, severity, code, what, next }) => {
     const isOfSite = sites.includes(member);
     // A problem of a workstation or gateway is no proof that a site has failed.
-    const unverifiedSites = sites.filter((site) => peer === null || site === peer);
+    const unverifiedSites = sites.filter((site) => otherEnd === null || site === otherEnd);
     // A workload's problems belong to sites, so that of another gateway or host is listed once, at the first.
     const affectedSites = isOfSite ? [member] : member === self?.name ? unverifiedSites : sites.slice(0, 1);
-    const cause = `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`;
-    return affectedSites.map((site) => ({
-      location: site,
-      definite: definite && isOfSite,
+    return affectedSites.map((where) => ({
       code,
-      cause,
-      remedy: next,
+      what: `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`,
+      where,
+      next,
+      severity: isOfSite ? severity : "unknown",
     }));
   });
 }

@@ -7,7 +7,7 @@ import { formatRatio } from "../../../core/text/units.ts";
 import { measureTunnelPath } from "../tunnel-client.ts";
 import { assessEastWest, expectedMembers, linkedPairs, type MemberReports } from "./assess.ts";
 import type { EastWestPlan, PlanMember } from "./plan-members.ts";
-import { isHealthy, worstFirst } from "../../../core/problem.ts";
+import { isFailing, isHealthy, worstFirst } from "../../../core/problem.ts";
 import { type EastWestProblem, eastWestProblem } from "../problems.ts";
 
 export type PlannedPath = Pick<SiteLink, "roundTripMs" | "jitterMs" | "lossRatio">;
@@ -150,19 +150,19 @@ function mergeProblems(
   measured: readonly EastWestProblem[],
   links: readonly LinkMeasurement[],
 ): EastWestProblem[] {
-  const isOn = (ends: readonly (string | null)[], { member, peer }: EastWestProblem) =>
-    ends.includes(member) && peer !== null && ends.includes(peer);
+  const isOn = (ends: readonly (string | null)[], { where, otherEnd }: EastWestProblem) =>
+    ends.includes(where) && otherEnd !== null && ends.includes(otherEnd);
   const isExplained = (problem: EastWestProblem) =>
     links.some(
       ({ between, measured: path }) =>
         path?.received === 0 &&
         isOn(between, problem) &&
-        diagnosed.some((each) => each.definite && isOn(between, each)),
+        diagnosed.some((each) => isFailing(each) && isOn(between, each)),
     );
   return [
     ...diagnosed.filter(
       (problem) =>
-        !measured.some((each) => each.code === problem.code && isOn([each.member, each.peer], problem)),
+        !measured.some((each) => each.code === problem.code && isOn([each.where, each.otherEnd], problem)),
     ),
     ...measured.filter((problem) => !isExplained(problem)),
   ];

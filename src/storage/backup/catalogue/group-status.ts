@@ -50,7 +50,7 @@ export function backupGroupStatus(
   const commonPoint = chooseCommonRecoveryPoint(members, null);
   const latest = "refused" in commonPoint ? null : commonPoint.targetTime;
   const problems = members.flatMap(({ name, status }) =>
-    status.problems.map((each) => ({ ...each, location: name })),
+    status.problems.map((each) => ({ ...each, where: name })),
   );
   return {
     ...withProblems({ ...first.status, problems }, []),

@@ -1,4 +1,5 @@
 // Detects problems that show in a repository's records even though the stored data is intact. Pure.
+import type { Problem } from "../../../core/problem.ts";
 import { type BackupRecord, UNLISTED_TABLES } from "../../../core/backup.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
 import { chooseEndOfCoverage, latestBackupReach } from "./catalogue.ts";
@@ -7,22 +8,11 @@ import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import { zoneChecksum } from "../../../engines/mariadb/backup/system-time-zone.ts";
 
-export interface CatalogueProblem {
-  readonly code:
-    | "BACKUP_LOG_MISSING"
-    | "BACKUP_EMPTY"
-    | "BACKUP_NOT_PROVEN"
-    | "BINLOG_HAS_STATEMENTS"
-    | "GENERATED_VALUES_DIFFER";
-  readonly what: string;
-  readonly next: string;
-}
-
 /** A database rarely shrinks to this fraction of its size in a day. */
 const SHRINK_ALARM_FRACTION = 0.1;
 
-export function catalogueProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
-  const problems: CatalogueProblem[] = [];
+export function catalogueProblems(records: readonly BackupRecord[]): Problem[] {
+  const problems: Problem[] = [];
   for (const workloadRecords of Map.groupBy(records, ({ workload }) => workload).values()) {
     for (const clusterRecords of Map.groupBy(workloadRecords, (record) => record.cluster).values()) {
       const branchOf = branchResolver(clusterRecords);
@@ -78,7 +68,7 @@ export const lastPassedRestoreTest = (
   );
 
 /** Reports a problem if the workload's last restore test failed. */
-export function failedRestoreTestProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+export function failedRestoreTestProblems(records: readonly BackupRecord[]): Problem[] {
   const last = lastRestoreTest(records);
   if (last?.failed == null) return [];
   if (last.failed === "RESTORE_TEST_NO_SPACE")
@@ -99,7 +89,7 @@ export function failedRestoreTestProblems(records: readonly BackupRecord[]): Cat
 }
 
 /** Later WAL exists, but it follows a gap or lies on a branch that no base backup leads to. Waiting does not make it restorable. */
-export function unreachableLogProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+export function unreachableLogProblems(records: readonly BackupRecord[]): Problem[] {
   const latest = latestBackupReach(records);
   if (latest === null) return [];
   const { backup, until, untilLsn } = latest;
@@ -121,7 +111,7 @@ export function unreachableLogProblems(records: readonly BackupRecord[]): Catalo
 }
 
 /** Reports a problem if a restore to the latest point would, on any host, replay statements that may give different rows. */
-export function statementChangeProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+export function statementChangeProblems(records: readonly BackupRecord[]): Problem[] {
   if (records.every((record) => (record.lastStatement ?? record.lastTimeZoneStatement) === undefined))
     return [];
   const latest = latestBackupReach(records);
@@ -152,7 +142,7 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Catal
 }
 
 /** Reports a problem if a restore to the latest point would compute stored generated values again that depend on the writer's settings. */
-export function generatedWriteProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+export function generatedWriteProblems(records: readonly BackupRecord[]): Problem[] {
   const marked = records.filter(({ generatedTable }) => generatedTable !== undefined);
   const unlisted = records.filter(({ storedTables }) => storedTables === UNLISTED_TABLES);
   const backup = marked.length + unlisted.length === 0 ? undefined : latestBackupReach(records)?.backup;
@@ -182,7 +172,7 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Catalo
 }
 
 /** The first batch with a list accounts for the writes of the earlier ones. */
-function unlistedTableProblems(records: readonly BackupRecord[], backup: BackupRecord): CatalogueProblem[] {
+function unlistedTableProblems(records: readonly BackupRecord[], backup: BackupRecord): Problem[] {
   const last = records
     .filter(({ kind, cluster, to }) => kind === "log" && cluster === backup.cluster && to > backup.to)
     .toSorted((a, b) => a.to - b.to || timestampToMicros(a.since) - timestampToMicros(b.since))
@@ -204,7 +194,7 @@ const rowCounts = (records: readonly BackupRecord[]) =>
     .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
 
 /** Compares row counts, because data files do not shrink when rows are deleted. */
-export function missingRowsProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+export function missingRowsProblems(records: readonly BackupRecord[]): Problem[] {
   const [newest, previous] = rowCounts(records);
   if (newest === undefined || previous === undefined || newest.rows >= SHRINK_ALARM_FRACTION * previous.rows)
     return [];
@@ -220,8 +210,8 @@ export function missingRowsProblems(records: readonly BackupRecord[]): Catalogue
 /**
  * Finds archive batches that are not contiguous with the preceding record. A gap that ends at a base backup is allowed.
  */
-function missingLogProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
-  const problems: CatalogueProblem[] = [];
+function missingLogProblems(records: readonly BackupRecord[]): Problem[] {
+  const problems: Problem[] = [];
   const parts = records
     .filter(({ kind }) => kind !== "proof")
     .toSorted((a, b) => a.from - b.from || (a.kind === "whole" ? -1 : 1));

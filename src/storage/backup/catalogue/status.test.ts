@@ -71,7 +71,7 @@ test("statements in the binlog after the latest base backup make the status unkn
       [record("whole", 10), { ...record("log", 1), lastStatement }, record("proof", 5)],
       rules,
       NOW,
-    ).problems.map(({ code, severity }) => [code, severity]);
+    ).problems.map(({ code, severity = "failing" }) => [code, severity]);
   assert.deepEqual([problemsWith(95), problemsWith(85)], [[["BINLOG_HAS_STATEMENTS", "unknown"]], []]);
 });
 
@@ -81,7 +81,7 @@ test("base backups that keep failing are a warning while the archive is current"
       [record("whole", baseHoursAgo), record("log", 1)],
       { ...rules, proof: null },
       NOW,
-    ).problems.map(({ code, severity }) => [code, severity]);
+    ).problems.map(({ code, severity = "failing" }) => [code, severity]);
   assert.deepEqual([problemsAt(47), problemsAt(50)], [[], [["BASE_BACKUP_OVERDUE", "warning"]]]);
 });
 

@@ -1,4 +1,5 @@
 // Checks whether a workload's backups currently meet their objectives. Pure.
+import { CLOCK_SKEW_MS } from "../../../core/clock-skew.ts";
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
 import type { BackupRecord, BackupSpec } from "../../../core/backup.ts";
 import {
@@ -55,7 +56,7 @@ export const backupStatusJson = <T extends BackupStatus>(status: T) => ({
   ...withJsonProblems(status),
   amiss: status.problems
     .filter(({ severity }) => severity !== "warning")
-    .map(({ location: workload, cause }) => (workload === null ? cause : `${workload}: ${cause}`)),
+    .map(({ where, what }) => (where === undefined ? what : `${where}: ${what}`)),
 });
 
 /** A restore test takes long, and other work may be running when it is due. */
@@ -83,8 +84,6 @@ function allowedAgeMs(
   const waitMs = Math.max(recoveryPointMs, nextCronRunMs(schedule, takenMs) - takenMs);
   return waitMs + Math.max(IN_PROGRESS_MIN_MS, SLOWDOWN_FACTOR * newest.tookMs);
 }
-
-const CLOCK_SKEW_MS = 60_000;
 
 /** The archive keeps the RPO while base backups fail, but each restore then has more to replay. */
 function overdueBaseBackupProblems(
@@ -204,11 +203,9 @@ export function backupStatus(
           ),
         ]
       : []),
-    ...[
-      ...missingRowsProblems(records),
-      ...failedRestoreTestProblems(records),
-      ...unreachableLogProblems(records),
-    ].map((problem) => problemFromFailure("failing", problem)),
+    ...missingRowsProblems(records),
+    ...failedRestoreTestProblems(records),
+    ...unreachableLogProblems(records),
     ...[...statementChangeProblems(records), ...generatedWriteProblems(records)].map((problem) =>
       problemFromFailure("unknown", problem),
     ),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { severityOf } from "../../../core/problem.ts";
 import type { BackupRecord } from "../../../core/backup.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 import { dueBackupWork } from "../scheduler/due-work.ts";
@@ -39,7 +40,9 @@ function chosen(records: readonly BackupRecord[], target: RequestedTarget = { ki
   return [choice.backup.id, choice.lsn ?? choice.to];
 }
 const distrustIn = (records: readonly BackupRecord[]) =>
-  backupStatus(records, RULES, NOW_MS).problems.find(({ code }) => code === "BACKUP_UNTRUSTED")?.severity;
+  backupStatus(records, RULES, NOW_MS)
+    .problems.filter(({ code }) => code === "BACKUP_UNTRUSTED")
+    .map(severityOf)[0];
 
 test("the full backup and its WAL replace an untrusted incremental backup, unless that is selected by its id", () => {
   const records = [full, incremental, early, late];

@@ -22,7 +22,7 @@ const recent: BackupRecord = { ...old, verifiesByDefault: true };
 const passed: BackupRecord = { ...recent, kind: "proof", id: "test", of: "first" };
 const problems = (records: readonly BackupRecord[], options: ScheduleOverrides = {}) =>
   verifiedBackupStatus(records, scheduleRulesOf(options, null, "files"), Date.parse(AT)).problems.map(
-    ({ severity, code }) => `${severity} ${code}`,
+    ({ severity = "failing", code }) => `${severity} ${code}`,
   );
 
 test("a new workload's backups fail until a restore test has passed, unless tests are turned off", () => {
@@ -62,6 +62,8 @@ test("a restore test must leave a tenth of the disk free, and a refusal fails th
   const refused = { ...passed, of: null, failed: "RESTORE_TEST_NO_SPACE" };
   const status = verifiedBackupStatus([recent, refused], scheduleRulesOf({}, null, "files"), Date.parse(AT));
   assert.ok(
-    status.problems.some(({ severity, remedy }) => severity === "failing" && /free disk space/.test(remedy)),
+    status.problems.some(
+      ({ severity = "failing", next }) => severity === "failing" && /free disk space/.test(next),
+    ),
   );
 });

@@ -1,14 +1,13 @@
 // Restores the files of one external backup so that nothing is written outside the target directory.
-import { readlink, rename, rm } from "node:fs/promises";
+import { readlink, rename, rm, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { chownTree } from "../../../platform/runtime/files/chown-tree.ts";
 import { definiteError } from "../../../core/outcome.ts";
 import { listDirectory, makeDirectory, removeTree, fileSize } from "../../../platform/runtime/files/files.ts";
-import { runCommandOk } from "../../../platform/runtime/process.ts";
 import type { ExternalArchive, ExternalBackup } from "./contract.ts";
 
 /** The tools want an empty data directory, and tablespaces outside it. An interrupted restore of an earlier release used this name. */
 const STAGE = "outlast-pgbackrest";
-const CHOWN_MS = 3_600_000;
 
 /** Leaves a data directory with its backup_label and without recovery settings. Each tablespace is a directory in pg_tblspc. */
 export async function fetchExternalBackup<Backup extends ExternalBackup>(
@@ -39,11 +38,7 @@ export async function fetchExternalBackup<Backup extends ExternalBackup>(
   // The map has the paths of production. pgBackRest creates the signal file also for --type=none.
   for (const name of ["tablespace_map", "recovery.signal"]) await rm(join(data, name), { force: true });
   // As root, the tools give the files to the user who owned them in production.
-  if (process.getuid?.() === 0)
-    await runCommandOk(["chown", "-R", "-h", `--reference=${directory}`, data], {
-      signal,
-      timeoutMs: CHOWN_MS,
-    });
+  if (process.getuid?.() === 0) await chownTree(data, await stat(directory), signal);
   for (const name of await listDirectory(data)) {
     await removeTree(join(directory, name)); // An interrupted attempt may have left it.
     await rename(join(data, name), join(directory, name));

@@ -104,7 +104,7 @@ export async function verifyRepository(
   if (recorded === undefined) return;
   if (part !== "100%") {
     await shareLocalDamageOrWarn({ repository, signal, progress });
-    throw definiteError(VERIFY_FAILED, 1, recorded.cause, repository.location, recorded.remedy);
+    throw definiteError(VERIFY_FAILED, 1, recorded.what, repository.location, recorded.next);
   }
   const ids = records.filter(({ failed }) => failed === VERIFY_FAILED).map(({ id }) => id);
   await repository.drop(ids, false, signal);

@@ -83,9 +83,9 @@ test("the problems of trial restores become one problem, unless the final restor
   const { trialProblems } = await search(found, { problems: [hostWarning, doubt] });
   const [problem, ...others] = searchProblems(trialProblems);
   assert.deepEqual([problem?.code, problem?.severity, others], ["TARGET_UNVERIFIED", "unknown", []]);
-  assert.match(problem?.cause ?? "", /BINLOG_HAS_STATEMENTS: the rows may differ$/);
+  assert.match(problem?.what ?? "", /BINLOG_HAS_STATEMENTS: the rows may differ$/);
   assert.deepEqual(searchProblems(trialProblems, [doubt]), []);
-  assert.equal(searchProblems(trialProblems, [{ ...doubt, cause: "other rows may differ" }]).length, 1);
+  assert.equal(searchProblems(trialProblems, [{ ...doubt, what: "other rows may differ" }]).length, 1);
 });
 
 test("a search that fails mentions the problems of its trial restores", async () => {

@@ -58,11 +58,11 @@ export function searchProblems(
   trialProblems: readonly Problem[],
   reported: readonly Problem[] = [],
 ): Problem[] {
-  const unreported = trialProblems.filter(({ cause }) => !reported.some((each) => each.cause === cause));
+  const unreported = trialProblems.filter(({ what }) => !reported.some((each) => each.what === what));
   const [first] = unreported;
   if (first === undefined) return [];
-  const others = new Set(unreported.map(({ cause }) => cause)).size - 1;
-  const reason = `${first.code}${first.location === null ? "" : ` in ${first.location}`}: ${first.cause}`;
+  const others = new Set(unreported.map(({ what }) => what)).size - 1;
+  const reason = `${first.code}${first.where === undefined ? "" : ` in ${first.where}`}: ${first.what}`;
   return [
     unverified(
       "TARGET_UNVERIFIED",
@@ -82,9 +82,9 @@ function searchError(
   return definiteError(
     code,
     1,
-    [what, ...doubts.map(({ cause }) => cause)].join("; however, "),
+    [what, ...doubts.map(({ what }) => what)].join("; however, "),
     `${query.database}: ${query.text}`,
-    [...doubts.map(({ remedy }) => remedy), next].join(". Otherwise "),
+    [...doubts.map(({ next }) => next), next].join(". Otherwise "),
   );
 }
 

@@ -17,8 +17,7 @@ import {
 } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative } from "node:path";
 import type { BackupRecord } from "../../../core/backup.ts";
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import { refusalError } from "../../../core/outcome.ts";
 import { isMountPoint } from "../../../platform/linux/mount-table.ts";
 import { backupFacts, type DataDirectoryLayout } from "../../../engines/table.ts";
 import {
@@ -48,9 +47,6 @@ export interface DirectoryReplacement {
   readonly walDirectory: string | null;
 }
 
-const replaceError = (code: ErrorCode, what: string, where: string, next: string): OutlastError =>
-  definiteError(code, 4, what, where, next);
-
 /**
  * Throws if the directory must not be replaced. Changes nothing. `records` are the workload's records, and `agentsDirectory` is
  * the directory in which this host's agents keep their data.
@@ -62,7 +58,7 @@ export async function checkReplaceable(
 ): Promise<DirectoryReplacement> {
   const layout = backupFacts(records[0]?.engine)?.dataDirectory;
   if (layout === undefined)
-    throw replaceError(
+    throw refusalError(
       "OVER_ENGINE",
       `--over is not supported for ${records[0]?.engine ?? "unknown"} backups`,
       path,
@@ -70,7 +66,7 @@ export async function checkReplaceable(
     );
   const dataDirectory = await realpath(path).catch(ifMissing(path));
   if ((await fileSize(join(dataDirectory, layout.markerFile))) === null)
-    throw replaceError(
+    throw refusalError(
       "TARGET_NO_DATABASE",
       `the target is not a ${layout.product} data directory`,
       dataDirectory,
@@ -79,7 +75,7 @@ export async function checkReplaceable(
   await refuseRunning(dataDirectory, layout);
   if (records[0]?.engine === "postgresql") await refuseOtherCluster(dataDirectory, records);
   if (await isMountPoint(dataDirectory))
-    throw replaceError(
+    throw refusalError(
       "TARGET_FIXED",
       "the data directory is a mount point, so it cannot be renamed and replaced",
       dataDirectory,
@@ -87,7 +83,7 @@ export async function checkReplaceable(
     );
   const agent = await agentOf(dataDirectory, agentsDirectory);
   if (agent !== null)
-    throw replaceError(
+    throw refusalError(
       "TARGET_KEPT",
       "an Outlast agent manages this database, and replication from the other sites would overwrite the restored data",
       agent,
@@ -109,14 +105,14 @@ async function refuseRunning(dataDirectory: string, layout: DataDirectoryLayout)
   const isRunning = pid > 0 && (await fileSize(`/proc/${pid}`)) !== null;
   const busyPid = isRunning ? String(pid) : await processWorkingIn(dataDirectory);
   if (busyPid !== null)
-    throw replaceError(
+    throw refusalError(
       "TARGET_RUNS",
       `process ${busyPid} is using the data directory`,
       dataDirectory,
       `shut the server down cleanly, for example with 'systemctl stop', so that no further writes are lost; 'ps ${busyPid}' identifies the process`,
     );
   if (file !== undefined)
-    throw replaceError(
+    throw refusalError(
       "TARGET_RUNS",
       `${file} indicates that a server is running on the data directory, but its process is not visible from here`,
       dataDirectory,
@@ -138,7 +134,7 @@ async function processWorkingIn(dataDirectory: string): Promise<string | null> {
 /** Refuses a standby or another cluster. The system identifier is the first 8 bytes of pg_control. */
 async function refuseOtherCluster(dataDirectory: string, records: readonly BackupRecord[]): Promise<void> {
   if ((await fileSize(join(dataDirectory, "standby.signal"))) !== null)
-    throw replaceError(
+    throw refusalError(
       "TARGET_STANDBY",
       "the data directory belongs to a standby, which the restore would turn into a second primary (split brain)",
       dataDirectory,
@@ -147,7 +143,7 @@ async function refuseOtherCluster(dataDirectory: string, records: readonly Backu
   const control = await readFile(join(dataDirectory, "global/pg_control"));
   const system = control.readBigUInt64LE(0).toString();
   if (records.some(({ cluster }) => cluster === system)) return;
-  throw replaceError(
+  throw refusalError(
     "TARGET_OTHER_DATABASE",
     `the data directory belongs to another cluster (system identifier ${system}) than the backup (${records[0]?.cluster ?? ""})`,
     dataDirectory,

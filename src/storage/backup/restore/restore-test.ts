@@ -72,12 +72,12 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
       {
         code: doubt.code,
         definite: true,
-        what: doubt.cause,
+        what: doubt.what,
         where: `backup ${backup.id}`,
         next:
           doubt.code === "BINLOG_HAS_STATEMENTS"
             ? "take a new base backup with 'outlast backup now'"
-            : doubt.remedy,
+            : doubt.next,
       },
       1,
     );

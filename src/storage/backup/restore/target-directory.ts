@@ -8,8 +8,7 @@ import { createHash } from "node:crypto";
 import { type FileHandle, readlink, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import * as z from "zod";
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import { type OutlastError, refusalError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import {
   fileCtimeMs,
@@ -60,7 +59,7 @@ export async function claimRestoreDirectory(
   await makeDirectory(dirname(claimPath));
   const lock = await tryFileLock(claimPath);
   if (lock === null)
-    throw claimError("TARGET_BUSY", "another restore is writing to this directory", directory, BUSY_ADVICE);
+    throw refusalError("TARGET_BUSY", "another restore is writing to this directory", directory, BUSY_ADVICE);
   try {
     const { exists, leftovers } = await inspect(directory, claimPath);
     if (leftovers?.changed != null) {
@@ -174,7 +173,7 @@ async function verifyLeftovers(directory: string, claimPath: string) {
   }
   const busyPid = await processWorkingIn(directory);
   if (busyPid !== null)
-    throw claimError(
+    throw refusalError(
       "TARGET_BUSY",
       `process ${busyPid} is still using this directory`,
       directory,
@@ -201,8 +200,5 @@ async function processWorkingIn(directory: string): Promise<string | null> {
 
 const BUSY_ADVICE = "wait for that restore to finish, or choose another directory";
 
-const claimError = (code: ErrorCode, what: string, where: string, next: string): OutlastError =>
-  definiteError(code, 4, what, where, next);
-
 const notEmptyError = (what: string, where: string): OutlastError =>
-  claimError("TARGET_NOT_EMPTY", what, where, "choose a directory that is empty or does not exist yet");
+  refusalError("TARGET_NOT_EMPTY", what, where, "choose a directory that is empty or does not exist yet");

@@ -1,4 +1,5 @@
 // Decides what the backup scheduler does next. Pure, except for calendar calculations.
+import { CLOCK_SKEW_MS } from "../../../core/clock-skew.ts";
 import type { BackupRecord, BackupSpec } from "../../../core/backup.ts";
 import { definiteError } from "../../../core/outcome.ts";
 import { nextCronRunMs } from "../../../platform/runtime/cron.ts";
@@ -137,8 +138,6 @@ export const restoreTestRetryMs = (failures: number, firstMs: number, everyMs: n
 const UNHURRIED_INTERVAL_MS = 1_800_000;
 /** A session that keeps logging statements must not cause one base backup after another. The factor is of a backup's duration. */
 const [REPEAT_MIN_MS, REPEAT_FACTOR] = [900_000, 10];
-/** The tolerated clock skew between hosts. */
-const CLOCK_SKEW_MS = 60_000;
 
 /** `source` is an engine name or a URL scheme. Throws BACKUP_POINT_TOO_SHORT (exit code 2) if the RPO cannot be met. */
 export function refuseUnreachableRpo(

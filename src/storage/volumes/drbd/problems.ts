@@ -48,6 +48,6 @@ export const drbdProblems = (status: DrbdStatus): Problem[] =>
     diskProblem(status),
     ...status.others.map((peer) => {
       const problem = peerProblem(peer);
-      return problem && { ...problem, location: peer.site };
+      return problem && { ...problem, where: peer.site };
     }),
   ].filter((problem) => problem !== null);

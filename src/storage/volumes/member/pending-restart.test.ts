@@ -19,7 +19,7 @@ const STARTED: VolumeHostTask = {
 
 function pending(change: Partial<VolumeHostTask>, isRunning = true): string | undefined {
   const sent = JSON.stringify(volumeHostSettings(STARTED, isRunning));
-  return pendingRestartProblems(JSON.parse(sent), { ...STARTED, ...change })[0]?.cause.split(": ")[1];
+  return pendingRestartProblems(JSON.parse(sent), { ...STARTED, ...change })[0]?.what.split(": ")[1];
 }
 
 test("each changed setting is named, and a changed command only while the old one runs", () => {
@@ -42,5 +42,5 @@ test("each changed setting is named, and a changed command only while the old on
 });
 
 test("a volume host that reports no settings is too old", () => {
-  assert.match(pendingRestartProblems(undefined, STARTED)[0]?.cause ?? "", /older than 0\.1\.0/);
+  assert.match(pendingRestartProblems(undefined, STARTED)[0]?.what ?? "", /older than 0\.1\.0/);
 });

@@ -1,7 +1,7 @@
 // Compares the settings that a volume host uses with those of the agent's plan. The host outlives a reload of the agent. Pure.
 import { isDeepStrictEqual } from "node:util";
 import { TOO_OLD } from "../../../core/api/oldest-release.ts";
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../core/problem.ts";
 import type { VolumeHostTask } from "./host-task.ts";
 
 /** The settings that a changed plan can affect. */
@@ -20,8 +20,8 @@ export const volumeHostSettings = (
   ...(isEngineRunning && { engine: { argv, ...(stopSignal && { stopSignal }) } }),
 });
 
-const restartPending = (cause: string): SiteProblem[] => [
-  warningProblem(
+const restartPending = (cause: string): Problem[] => [
+  warning(
     "VOLUME_RESTART_PENDING",
     cause,
     "run 'systemctl restart outlast-agent' at this site, which switches over first if it is the primary",
@@ -31,7 +31,7 @@ const restartPending = (cause: string): SiteProblem[] => [
 export function pendingRestartProblems(
   used: VolumeHostSettings | undefined,
   planned: VolumeHostTask,
-): SiteProblem[] {
+): Problem[] {
   if (used === undefined) return restartPending(`the volume host ${TOO_OLD}`);
   // Only a user's application has its command in the plan.
   const engine = planned.engineAddress === undefined ? undefined : used.engine;

@@ -1,5 +1,5 @@
 // Refuses a destination at which a transfer would delete data that the source does not have.
-import { shippingError } from "./contract.ts";
+import { refusalError } from "../../../core/outcome.ts";
 import {
   formatSnapshotLocation,
   listSnapshotsAt,
@@ -23,7 +23,7 @@ export async function claimDestination(
   // An earlier release's interrupted transfer is also writable and unmarked, but newer than the verified snapshot.
   const writable = incomplete.find((name) => !markedPartial.includes(name));
   if (writable !== undefined && writable <= (await readVerifiedSnapshot(destination, signal)))
-    throw shippingError(
+    throw refusalError(
       "BOTH_CHANGED",
       `the snapshot ${writable} was made writable at the destination, and may have writes of its own`,
       formatSnapshotLocation(destination),
@@ -32,7 +32,7 @@ export async function claimDestination(
   const recorded = await readRecordAt(destination, SOURCE_FILE, signal);
   if (recorded === sourceUuid) return;
   if (recorded !== "" && complete.length > 0)
-    throw shippingError(
+    throw refusalError(
       "NOT_EMPTY",
       `the destination holds snapshots of another subvolume (UUID ${recorded}), which retention would delete`,
       formatSnapshotLocation(destination),

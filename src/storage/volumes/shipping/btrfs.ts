@@ -1,10 +1,10 @@
 // Ships snapshots of a btrfs subvolume to a directory.
-import { OutlastError } from "../../../core/outcome.ts";
+import { OutlastError, refusalError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileSize } from "../../../platform/runtime/files/files.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
-import { type SnapshotShipper, shippingError } from "./contract.ts";
+import { type SnapshotShipper } from "./contract.ts";
 import { listSnapshotsAt, type SnapshotLocation } from "./location.ts";
 import { syncSnapshots } from "./partial-snapshots.ts";
 import { shipBtrfsSnapshot } from "./btrfs-send.ts";
@@ -39,7 +39,7 @@ export function btrfsShipper(
     },
     async clone(snapshotDirectory, snapshot, path) {
       if ((await fileSize(path)) !== null)
-        throw shippingError(
+        throw refusalError(
           "NOT_EMPTY",
           `${path} already exists`,
           snapshotDirectory,

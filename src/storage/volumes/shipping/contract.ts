@@ -1,6 +1,4 @@
 // The interface of a file system whose snapshots are shipped to another site manually (`outlast volume ship`).
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { definiteError, type OutlastError } from "../../../core/outcome.ts";
 import type { SnapshotLocation } from "./location.ts";
 
 export interface SnapshotShipper {
@@ -11,10 +9,6 @@ export interface SnapshotShipper {
   /** Creates a writable clone of a snapshot on this host. */
   clone(snapshotDirectory: string, snapshot: string, clonePath: string): Promise<void>;
 }
-
-/** A definite failure: nothing was changed, and a retry does not help. */
-export const shippingError = (code: ErrorCode, what: string, where: string, next: string): OutlastError =>
-  definiteError(code, 4, what, where, next);
 
 export interface ShippedSnapshot {
   readonly name: string;

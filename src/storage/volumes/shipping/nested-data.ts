@@ -1,9 +1,8 @@
 // Refuses to ship a volume with data that its snapshots would silently leave out: nested btrfs subvolumes and mounted file systems.
 import { basename, dirname } from "node:path";
 import * as z from "zod";
-import type { OutlastError } from "../../../core/outcome.ts";
+import { type OutlastError, refusalError } from "../../../core/outcome.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
-import { shippingError } from "./contract.ts";
 
 /** The directory in a shipped subvolume that holds Outlast's own snapshots. */
 export const SNAPSHOTS_DIRECTORY = ".outlast";
@@ -43,7 +42,7 @@ export function refuseMountsBelow(
 ): void {
   const nestedMounts = mountsBelow(directories, otherMounts);
   if (nestedMounts.length === 0) return;
-  throw shippingError(
+  throw refusalError(
     "NESTED_MOUNT",
     `snapshots would leave out what is mounted at ${nestedMounts.join(", ")}`,
     where,
@@ -62,7 +61,7 @@ export async function nestedSubvolumeError(
     .map(([, path = ""]) => path)
     .filter((path) => basename(dirname(path)) !== SNAPSHOTS_DIRECTORY);
   if (nested.length === 0) return null;
-  return shippingError(
+  return refusalError(
     "NESTED_SUBVOLUME",
     `btrfs snapshots are not recursive and would leave out the nested subvolume${nested.length > 1 ? "s" : ""} ${nested.join(", ")}`,
     subvolume,

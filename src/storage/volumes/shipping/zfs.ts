@@ -3,14 +3,14 @@
 // a property on its top-level snapshot records.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { OutlastError } from "../../../core/outcome.ts";
+import { OutlastError, refusalError } from "../../../core/outcome.ts";
 import { isRealRoot } from "../../../platform/linux/real-root.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { stateDirectory } from "../../../platform/runtime/directories.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
-import { type ShippedSnapshot, type SnapshotShipper, shippingError } from "./contract.ts";
+import { type ShippedSnapshot, type SnapshotShipper } from "./contract.ts";
 import { listMounts, type MountEntry, refuseMountsBelow } from "./nested-data.ts";
 import { type SnapshotLocation, formatSnapshotLocation, commandAtLocation } from "./location.ts";
 import { withShippingLock } from "./shipping-lock.ts";
@@ -75,14 +75,14 @@ function basesOf(
     const where = formatSnapshotLocation(to) + relativePath;
     const newest = destinationTree.get(relativePath)?.at(-1);
     if (newest === undefined)
-      throw shippingError(
+      throw refusalError(
         "NOT_EMPTY",
         "the target dataset already exists and is not a replica of the source",
         where,
         OTHER_DESTINATION_ADVICE,
       );
     if (!sourceSnapshots.some(({ name }) => name === newest.name))
-      throw shippingError(
+      throw refusalError(
         "NO_COMMON_MOMENT",
         `the target's latest snapshot, ${newest.name}, does not exist on the source`,
         where,
@@ -158,7 +158,7 @@ export function zfsShipper(clock: Clock, signal: AbortSignal): SnapshotShipper {
     } catch (cause) {
       if (!(cause instanceof OutlastError) || !/been modified|most recent snapshot/.test(cause.failure.what))
         throw cause;
-      throw shippingError(
+      throw refusalError(
         "BOTH_CHANGED",
         "the target dataset was modified after its latest snapshot",
         formatSnapshotLocation(to),
@@ -170,7 +170,7 @@ export function zfsShipper(clock: Clock, signal: AbortSignal): SnapshotShipper {
   async function shipLocked(from: string, to: SnapshotLocation, keepCount: number): Promise<ShippedSnapshot> {
     const source = local(from);
     if (to.host === null && `${to.path}/`.startsWith(`${from}/`))
-      throw shippingError(
+      throw refusalError(
         "INTO_ITSELF",
         `the target ${to.path} is inside the source dataset`,
         from,
@@ -178,7 +178,7 @@ export function zfsShipper(clock: Clock, signal: AbortSignal): SnapshotShipper {
       );
     const [sourceTree, destinationTree] = [await listTree(source), await listTree(to)];
     if (sourceTree.size === 0)
-      throw shippingError(
+      throw refusalError(
         "NO_DATASET",
         "the ZFS dataset does not exist",
         from,
@@ -242,7 +242,7 @@ export function zfsShipper(clock: Clock, signal: AbortSignal): SnapshotShipper {
         `${cloneDataset}/`.startsWith(`${replicaDataset}/`) ||
         (await listTree(local(cloneDataset))).size > 0
       )
-        throw shippingError(
+        throw refusalError(
           "NOT_EMPTY",
           `${cloneDataset} already exists, or is inside the replica dataset`,
           replicaDataset,

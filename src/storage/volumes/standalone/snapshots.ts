@@ -1,11 +1,11 @@
 // Ships snapshots of a btrfs subvolume or ZFS datasets at an interval, and clones one at the destination.
-import { orThrow, OutlastError } from "../../../core/outcome.ts";
+import { orThrow, OutlastError, refusalError } from "../../../core/outcome.ts";
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { btrfsShipper } from "../shipping/btrfs.ts";
-import { shippingError, type SnapshotShipper } from "../shipping/contract.ts";
+import { type SnapshotShipper } from "../shipping/contract.ts";
 import type { SnapshotLocation } from "../shipping/location.ts";
 import { zfsShipper } from "../shipping/zfs.ts";
 
@@ -73,7 +73,7 @@ export async function cloneSnapshot(
       ? snapshots.at(-1)
       : snapshots.findLast((each) => Date.parse(each) <= Date.parse(targetTime));
   if (name === undefined)
-    throw shippingError(
+    throw refusalError(
       "NO_COPY",
       targetTime === undefined
         ? "there is no complete snapshot"

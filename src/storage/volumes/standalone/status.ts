@@ -1,5 +1,4 @@
 // Derives the problems and the text of `outlast volume status` from a replica's state. Pure.
-import { problemAtSite } from "../../../core/failover/site-problem.ts";
 import {
   failing,
   type Problem,
@@ -117,10 +116,10 @@ function mountProblems(fileSystem: VolumeFileSystem): Problem[] {
 export function volumeStatusOf(replica: ServedReplicaStatus, fileSystem: VolumeFileSystem): VolumeStatus {
   const space = fileSystem.kind === "writable" ? { space: fileSystem.space } : {};
   const problems = [
-    ...volumeProblems({ replica, ...space }).map((problem) => problemAtSite(null, problem)),
+    ...volumeProblems({ replica, ...space }),
     ...mountProblems(fileSystem),
     ...replicationProblems(replica).map((problem) =>
-      replica.host === undefined ? problem : { ...problem, remedy: MANAGED_REMEDY },
+      replica.host === undefined ? problem : { ...problem, next: MANAGED_REMEDY },
     ),
   ];
   return { ...replica, problems: worstFirst(problems) };

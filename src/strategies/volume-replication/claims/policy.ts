@@ -1,5 +1,5 @@
 // Adapts the failover agent to an application in other pods: it fences them, and reports whether they serve or are waiting to.
-import { blockingProblem, impairmentProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import { failing, impairmentProblem, type Problem } from "../../../core/problem.ts";
 import type { OutlastError } from "../../../core/outcome.ts";
 import type { FailoverPolicy } from "../../../failover/agent/loop/policy.ts";
 import { probeHalfOpen } from "../../../platform/protocols/tcp/half-open-probe.ts";
@@ -30,11 +30,11 @@ const STORAGE_CODES = [
   "PROMOTION_ABANDONED",
 ];
 
-const notReady = (cause: string, remedy: string): SiteProblem[] => [
+const notReady = (cause: string, remedy: string): Problem[] => [
   impairmentProblem("CLAIMS_NOT_READY", cause, remedy),
 ];
 
-async function driverProblems(directory: string): Promise<SiteProblem[]> {
+async function driverProblems(directory: string): Promise<Problem[]> {
   const driver = await readDriverRecord(directory);
   if (driver === null || !isCurrentRecord(driver))
     return notReady(
@@ -50,11 +50,11 @@ async function applicationProblems(
   claims: readonly string[],
   port: number,
   signal: AbortSignal,
-): Promise<SiteProblem[] | null> {
+): Promise<Problem[] | null> {
   const unused = claims.find((name) => !pods.some((pod) => pod.claims.includes(name)));
   if (unused !== undefined)
     return [
-      blockingProblem(
+      failing(
         "CLAIMS_NOT_SERVED",
         `no ready pod serves claim ${unused}`,
         "if that lasts, check the application's pod",
@@ -64,7 +64,7 @@ async function applicationProblems(
   if (results.some(({ kind }) => kind === "connected")) return [];
   if (results.some(({ kind }) => kind === "inconclusive")) return null;
   return [
-    blockingProblem(
+    failing(
       "CLAIMS_NOT_SERVED",
       `no ready pod with a claim accepts connections on port ${port}`,
       "if the pod is ready, check spec.workload.program.port, and that its NetworkPolicies admit the site's pod",
@@ -96,7 +96,8 @@ export async function openClaimsPolicy(
     readinessCheck: {
       name: "the claims",
       async run(signal, siteProblems) {
-        const storageProblem = siteProblems.find(({ code }) => STORAGE_CODES.includes(code)) ?? null;
+        const problem = siteProblems.find(({ code }) => STORAGE_CODES.includes(code));
+        const storageProblem = problem === undefined ? null : { cause: problem.what, remedy: problem.next };
         await writeSiteRecord(paths.site, { ...record, storageProblem });
         const exported = await queryExport(paths.site, signal);
         const ofApplication =

@@ -1,4 +1,5 @@
 // Renders the top of the report: a summary of the run and its key figures. Pure.
+import { htmlFact } from "../../../core/text/html-blocks.ts";
 import type { DrillResult } from "../../../core/results/drill-result.ts";
 import { describeClients } from "../text/clients.ts";
 import { explainVerdict, verdictLabel } from "../text/consistency.ts";
@@ -43,9 +44,6 @@ function badge(result: DrillResult): Html {
 
 type Tone = "good" | "bad" | "open" | "";
 
-const fact = (name: string, figure: string, caption: string, tone: Tone): Html =>
-  html`<div class="fact ${tone}"><dt>${name}</dt><dd class="figure">${figure}</dd><dd class="small">${caption}</dd></div>`;
-
 const toneOf = (met: boolean | null | undefined): Tone =>
   met === undefined ? "" : met === null ? "open" : met ? "good" : "bad";
 
@@ -66,7 +64,7 @@ function rtoFact({ status }: DrillResult, figures: RunFigures): Html {
   ];
   const failed = failingClients.some(({ counted }) => counted) || objective?.met === false;
   const isUncertain = failingClients.length > 0 || rtoMs === null || !status.conclusive;
-  return fact(
+  return htmlFact(
     "Recovery time (RTO)",
     describeRto(figures),
     caption.join(" · "),
@@ -81,12 +79,12 @@ function writeGapFact({ status: { writeGapMs, clients = [] } }: DrillResult): Ht
     allClients === null || clients.length < 2
       ? ""
       : ` · ${formatSeconds(allClients)} for all clients together`;
-  return fact("Write gap", formatSeconds(worst), `without an acknowledged write${allClientsNote}`, "");
+  return htmlFact("Write gap", formatSeconds(worst), `without an acknowledged write${allClientsNote}`, "");
 }
 
 function rpoFact({ status }: DrillResult): Html {
   const lost = lostWritesOf(status);
-  return fact(
+  return htmlFact(
     "Recovery point (RPO)",
     describeRpo(status),
     describeLostWrites(status),
@@ -96,7 +94,12 @@ function rpoFact({ status }: DrillResult): Html {
 
 function notRecoveredFact({ failingClients, clients }: RunFigures): Html | null {
   if (failingClients.length === 0) return null;
-  return fact("Still failing at the end", "Did not recover", describeClients(failingClients, clients), "bad");
+  return htmlFact(
+    "Still failing at the end",
+    "Did not recover",
+    describeClients(failingClients, clients),
+    "bad",
+  );
 }
 
 function consistencyFact({ status }: DrillResult): Html {
@@ -104,9 +107,9 @@ function consistencyFact({ status }: DrillResult): Html {
     status.verdicts.find(({ verdict }) => verdict === "invalid") ??
     status.verdicts.find(({ verdict }) => verdict === "unknown") ??
     status.verdicts[0];
-  if (worstVerdict === undefined) return fact("Consistency", "no verdict", "nothing was checked", "open");
+  if (worstVerdict === undefined) return htmlFact("Consistency", "no verdict", "nothing was checked", "open");
   const tone = toneOf(worstVerdict.verdict === "unknown" ? null : worstVerdict.verdict === "valid");
-  return fact(
+  return htmlFact(
     "Consistency",
     capitalise(verdictLabel(worstVerdict)),
     worstVerdict.verdict === "valid" ? "" : explainVerdict(worstVerdict),
@@ -124,8 +127,8 @@ function restoredFacts({ status }: DrillResult): Html | null {
     predictedRpoMs === undefined
       ? "at the time of the fault"
       : `at the time of the fault · predicted RPO ≤ ${formatDuration(predictedRpoMs)}`;
-  return html`${fact("Operator delay", formatShortDuration(askedAfterMs), "simulated, and included in the RTO; a real operator takes longer", "")}
-${fact("Age of the restored data", formatShortDuration(age), caption, tone)}`;
+  return html`${htmlFact("Operator delay", formatShortDuration(askedAfterMs), "simulated, and included in the RTO; a real operator takes longer", "")}
+${htmlFact("Age of the restored data", formatShortDuration(age), caption, tone)}`;
 }
 
 export function summarySection(result: DrillResult): Html {
@@ -164,8 +167,8 @@ function redundancyFact({ spec, status: { timeToFullRedundancyMs: afterMs } }: D
       ? ["Full redundancy restored", "after the fault"]
       : ["All members ready", "after the fault; replicas may need longer to catch up"];
   return afterMs === null
-    ? fact(name, "no", "not before the drill ended", "open")
-    : fact(name, formatShortDuration(afterMs), caption, "");
+    ? htmlFact(name, "no", "not before the drill ended", "open")
+    : htmlFact(name, formatShortDuration(afterMs), caption, "");
 }
 
 function factsOf(result: DrillResult): Html {
@@ -179,7 +182,7 @@ ${writeGapFact(result)}
 ${rpoFact(result)}
 ${consistencyFact(result)}
 ${restoredFacts(result)}
-${hasSeveralOutages ? fact("Total downtime", formatShortDuration(failedMs), "sum of all outages", "") : null}
+${hasSeveralOutages ? htmlFact("Total downtime", formatShortDuration(failedMs), "sum of all outages", "") : null}
 ${isMeasurement(result) ? null : redundancyFact(result)}
 </dl>`;
 }

@@ -29,7 +29,7 @@ export async function retryRequest<T>(
   );
 }
 
-/** Waits until the target accepts writes. Throws TARGET_READ_ONLY or the target's failure. */
+/** Waits until the target accepts writes. Throws READ_ONLY or the target's failure. */
 export const waitUntilWritable = (
   target: MeasurementTarget,
   clock: Clock,
@@ -44,7 +44,7 @@ export const waitUntilWritable = (
       return {
         kind: "failed",
         failure: {
-          code: "TARGET_READ_ONLY",
+          code: "READ_ONLY",
           definite: true,
           what: `the target is read-only: ${inspection.value.readOnly}`,
           where: target.displayUrl,

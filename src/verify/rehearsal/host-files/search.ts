@@ -95,7 +95,7 @@ async function listEntries(
 
 const liveDataProblem = (cause: string, remedy: string): Problem => ({
   ...unverified("LIVE_DATA_EXPOSED", cause, remedy),
-  location: "spec.paths",
+  where: "spec.paths",
 });
 
 const countsOf = (groups: FileGroups<unknown>): FileCount[] =>

@@ -181,7 +181,7 @@ export async function compareWithBaseline(
           options.records === null
             ? "set OUTLAST_STATE to a writable directory"
             : writeRemedy(options.records);
-        return [{ ...warning("INVENTORY_NOT_COMPARED", what, remedy), location: name }];
+        return [{ ...warning("INVENTORY_NOT_COMPARED", what, remedy), where: name }];
       },
     );
 }

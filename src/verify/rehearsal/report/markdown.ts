@@ -37,8 +37,8 @@ export function rehearsalMarkdown(result: RehearsalResult): string {
   const { metadata, status } = result;
   const problems = status.problems
     .map(problemFromJson)
-    .map(({ code, location, cause, remedy }) =>
-      [code, location, `${cause}. Remedy: ${remedy}`].filter(Boolean).join(": "),
+    .map(({ code, where, what, next }) =>
+      [code, where, `${what}. Remedy: ${next}`].filter(Boolean).join(": "),
     );
   return [
     `## Rehearsal ${metadata.name}: ${OUTCOME_LABELS[status.outcome]}`,

@@ -122,8 +122,8 @@ export function rehearsalPage(result: RehearsalResult): string {
   const problems = status.problems
     .map(problemFromJson)
     .map(
-      ({ code, severity, location, cause, remedy }) =>
-        html`<li class="reasons${severity === "failing" ? " missed" : ""}">${location === null ? null : html`<b>${location}:</b> `}${cause} <code>${code}</code><br>Remedy: ${remedy}</li>`,
+      ({ code, severity = "failing", where, what, next }) =>
+        html`<li class="reasons${severity === "failing" ? " missed" : ""}">${where === undefined ? null : html`<b>${where}:</b> `}${what} <code>${code}</code><br>Remedy: ${next}</li>`,
     );
   const sources = status.sources.map(
     (source) => html`${sourceCells(source).map((cell) => html`<td>${cell}</td>`)}`,

@@ -62,7 +62,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
       );
       if (facts.readOnly !== null)
         throw new OutlastError({
-          code: "TARGET_READ_ONLY",
+          code: "READ_ONLY",
           definite: true,
           what: `the target is read-only: ${facts.readOnly}`,
           where: target.displayUrl,

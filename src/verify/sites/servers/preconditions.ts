@@ -2,7 +2,7 @@
 // loss, and no other operation may be running. Anything unknown is a refusal. Pure.
 import { reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
-import { isBlocking } from "../../../failover/status/readiness.ts";
+import { isFailing } from "../../../core/problem.ts";
 import type { SiteResponse } from "../../../failover/status/site-response.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 
@@ -33,9 +33,9 @@ export function isolationRefusalReason(
   if (paused === true) return "automatic failover is paused: re-enable it with 'outlast resume'";
   if (asPromised !== true) {
     const unmetCondition = conditions.find(({ status }) => status !== "True");
-    const problem = status.sites.flatMap(({ problems }) => problems).find(isBlocking);
+    const problem = status.sites.flatMap(({ problems }) => problems).find(isFailing);
     const reason =
-      problem?.cause ?? unmetCondition?.message ?? disagreements[0] ?? next[0] ?? "see 'outlast status'";
+      problem?.what ?? unmetCondition?.message ?? disagreements[0] ?? next[0] ?? "see 'outlast status'";
     return `the workload is not healthy: ${reason}`;
   }
   const siteTolerance = survives.find(({ domain }) => domain === "site");

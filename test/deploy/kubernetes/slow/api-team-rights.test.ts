@@ -158,7 +158,7 @@ test("a plan does not get the status of a deleted plan of its name", async () =>
         queried.resolve();
         await released.promise;
       }
-      return { problems: [], warnings: [] };
+      return [];
     },
     endsAfter: ({ metadata, status }) =>
       metadata.name === "twice" &&

@@ -147,5 +147,5 @@ test("an ALTER TABLE whose replay gives different rows is reported, and an ordin
   assert.deepEqual(wrong, []);
   const [problem] = restored.problems ?? [];
   assert.equal(problem?.code, "BINLOG_HAS_STATEMENTS");
-  assert.match(problem.cause, new RegExp(` ${DIFFERENT.length} changes`));
+  assert.match(problem.what, new RegExp(` ${DIFFERENT.length} changes`));
 });

@@ -63,7 +63,7 @@ test("AUTO_INCREMENT on a keyed column is reported if it numbers rows that have 
   }
   assert.deepEqual(different, ["Nulls", "shop.`ze``ro`"]);
   assert.deepEqual(
-    problems.map(({ code, severity, cause }) => [code, severity, /`shop`\.(\S+)/.exec(cause)?.[1]]),
+    problems.map(({ code, severity = "failing", what }) => [code, severity, /`shop`\.(\S+)/.exec(what)?.[1]]),
     ["`Nulls`", "`ze``ro`", "`è`"].map((table) => ["BINLOG_HAS_STATEMENTS", "unknown", table]),
   );
 });

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { problemAtSite } from "../../../../src/core/failover/site-problem.ts";
 import { orThrow } from "../../../../src/core/outcome.ts";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { unreviewedRestoreProblems } from "../../../../src/failover/agent/standby/unreviewed-writes.ts";
@@ -36,11 +35,9 @@ test("a cold site restores a binlog with statements, and reports them until they
 
   assert.match(await restoreAfter("SET binlog_format = STATEMENT", order(102)), /BINLOG_HAS_STATEMENTS/);
   assert.ok(logged.some((line) => line.includes("BINLOG_HAS_STATEMENTS")));
-  const [problem] = (await unreviewedRestoreProblems(dataDirectory)).map((each) =>
-    problemAtSite("london", each),
-  );
+  const [problem] = await unreviewedRestoreProblems(dataDirectory);
   assert.deepEqual([problem?.code, problem?.severity], ["RESTORE_UNREVIEWED", "unknown"]);
-  assert.match(problem?.cause ?? "", /BINLOG_HAS_STATEMENTS/);
+  assert.match(problem?.what ?? "", /BINLOG_HAS_STATEMENTS/);
   await rm(join(dataDirectory, "unreviewed-restore.txt"));
   assert.deepEqual(await unreviewedRestoreProblems(dataDirectory), []);
 });

@@ -32,7 +32,7 @@ test("a stored column that depends on the time zone through a virtual one is rep
   await server.sql("USE shop", ...dated("london", "+00:00"), ...dated("tokyo", "+09:00"));
   const { problems = [] } = await rig.restore(choiceOf(await rig.take(server, "indirect")));
   assert.deepEqual(
-    problems.map(({ code, cause }) => [code, /`shop`\S+/.exec(cause)?.[0]]),
+    problems.map(({ code, what }) => [code, /`shop`\S+/.exec(what)?.[0]]),
     [["GENERATED_VALUES_DIFFER", "`shop`.`tokyo`.`x`"]],
   );
   assert.match(generatedWriteProblems(await rig.records("indirect"))[0]?.what ?? "", /`shop`.`tokyo`/);
@@ -81,7 +81,9 @@ test("exactly the stored divisions that a load changes are reported", async () =
   for (const name of ["global char(60)", "session decimal(9, 2)"]) assert.ok(!different.includes(name), name);
   assert.deepEqual(
     problems
-      .map(({ code, severity, cause }) => `${/`shop`\.`(.+?)`/.exec(cause)?.[1]} ${code} ${severity}`)
+      .map(
+        ({ code, severity = "failing", what }) => `${/`shop`\.`(.+?)`/.exec(what)?.[1]} ${code} ${severity}`,
+      )
       .sort(),
     different.map((name) => `${name} GENERATED_VALUES_DIFFER failing`).sort(),
   );

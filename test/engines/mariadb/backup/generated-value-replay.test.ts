@@ -61,11 +61,11 @@ async function restoreAfter(workload: string, { settings = [], zones, base, step
       JSON.stringify(await sql("SET time_zone = '+00:00'", `SELECT * FROM shop.\`${String(table)}\``));
     if ((await rowsOf(server)) !== (await rowsOf(copy))) different.push(String(table));
   }
-  for (const { code, cause } of problems) assert.equal(code, "GENERATED_VALUES_DIFFER", cause);
+  for (const { code, what } of problems) assert.equal(code, "GENERATED_VALUES_DIFFER", what);
   const columnsWith = (isUnlogged: boolean) =>
     problems
-      .filter(({ cause }) => cause.includes("updated rows") === isUnlogged)
-      .map(({ cause }) => /`shop`\.(\S+)/.exec(cause)?.[1]?.replaceAll("`", "") ?? cause)
+      .filter(({ what }) => what.includes("updated rows") === isUnlogged)
+      .map(({ what }) => /`shop`\.(\S+)/.exec(what)?.[1]?.replaceAll("`", "") ?? what)
       .sort();
   for (const { severity } of problems) assert.equal(severity, "unknown");
   return { different: different.sort(), reported: columnsWith(false), unlogged: columnsWith(true) };

@@ -52,7 +52,7 @@ for (const [variant, settingsWith] of Object.entries(BINLOG_VARIANTS))
     const choice = await latestChoice(name);
     const [problem] = (await rig.restore(choice)).problems ?? [];
     assert.deepEqual([problem?.code, problem?.severity], [CODE, "unknown"]);
-    assert.match(problem?.cause ?? "", /3 changes/);
+    assert.match(problem?.what ?? "", /3 changes/);
     const restoreTest = { ...rig.task(server, name), driver, choice, clock, queries: [] };
     await assert.rejects(
       runRestoreTest({ ...restoreTest, directory: await rig.newDirectory() }),

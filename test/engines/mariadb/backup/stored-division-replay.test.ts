@@ -41,7 +41,7 @@ async function restoreAfter(workload: string, base: readonly string[], steps: re
   }
   for (const { code, severity } of problems)
     assert.deepEqual([code, severity], ["BINLOG_HAS_STATEMENTS", "unknown"]);
-  const reported = problems.map(({ cause }) => /`shop`\.`(.+?)`/.exec(cause)?.[1] ?? cause);
+  const reported = problems.map(({ what }) => /`shop`\.`(.+?)`/.exec(what)?.[1] ?? what);
   return { different: different.sort(), reported: reported.sort() };
 }
 

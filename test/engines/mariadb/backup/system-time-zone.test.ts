@@ -54,7 +54,7 @@ async function restoreIn(zone: string, records: readonly BackupRecord[], source:
   for (const { code, severity } of problems)
     assert.deepEqual([code, severity], ["BINLOG_HAS_STATEMENTS", "unknown"]);
   const isExact = (await contentsOf(copy)) === (await contentsOf(source));
-  return { isExact, causes: problems.map(({ cause }) => cause).join("\n") };
+  return { isExact, causes: problems.map(({ what }) => what).join("\n") };
 }
 
 async function archive(server: MysqlServer, workload: string, statements: readonly string[]) {

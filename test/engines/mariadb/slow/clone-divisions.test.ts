@@ -83,11 +83,8 @@ describe("a MariaDB clone with stored divisions", () => {
     for (const [index, rows] of (await valuesOf(replica, "session")).entries())
       assert.notDeepEqual(rows, original[index]);
     const [problem] = await reportedProblems();
-    assert.match(problem?.cause ?? "", /app\.session_\w+\.x.* and 2 more/);
-    assert.deepEqual(
-      [problem?.severity, problem?.unverified, problem?.promotion],
-      ["warning", true, undefined],
-    );
+    assert.match(problem?.what ?? "", /app\.session_\w+\.x.* and 2 more/);
+    assert.deepEqual([problem?.severity, problem?.promotion], ["unknown", undefined]);
 
     await sql(
       primary,
@@ -104,7 +101,7 @@ describe("a MariaDB clone with stored divisions", () => {
     await sql(primary, "SET time_zone = '+09:00'", "INSERT INTO app.global_zoned (n) VALUES (5)");
     assert.deepEqual(await clone(), ["app.global_zoned.x"]);
     const [problem] = await reportedProblems();
-    await rm(/remove (\S+)$/.exec(problem?.remedy ?? "")?.[1] ?? assert.fail("the remedy names no file"));
+    await rm(/remove (\S+)$/.exec(problem?.next ?? "")?.[1] ?? assert.fail("the remedy names no file"));
     assert.deepEqual(await reportedProblems(), []);
   });
 });

@@ -26,8 +26,8 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
   const reported = (...expected: string[]) =>
     cluster.until(`the replica reports [${expected.join("; ")}]`, WITHIN_MS, async () => {
       const { problems = [] } = await waitUntilResponding(replica);
-      const actual = problems.map(({ code, cause }) =>
-        [code, ...(cause.match(/(?<=app\.)[\w.]+/g) ?? [])].join(" "),
+      const actual = problems.map(({ code, what }) =>
+        [code, ...(what.match(/(?<=app\.)[\w.]+/g) ?? [])].join(" "),
       );
       assert.doesNotMatch(actual.join(), /equal_/);
       return actual.join() === expected.join() ? problems : null;
@@ -60,10 +60,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
 
   test("a difference is an unverified warning that does not restrict a promotion", async () => {
     const [problem] = await reported("GENERATED_VALUES_DIFFER keyed keyless");
-    assert.deepEqual(
-      [problem?.severity, problem?.unverified, problem?.promotion],
-      ["warning", true, undefined],
-    );
+    assert.deepEqual([problem?.severity, problem?.promotion], ["unknown", undefined]);
   });
 
   test("a clone's list joins the same problem, and removing the list does not dismiss the difference", async () => {
@@ -112,7 +109,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       "INSERT INTO app.keyless (a) SELECT 7 FROM app.seq_1_to_100000",
     );
     const [problem] = await reported("GENERATED_VALUES_DIFFER aria keyless");
-    assert.deepEqual([problem?.unverified, problem?.promotion], [true, undefined]);
+    assert.deepEqual([problem?.severity, problem?.promotion], ["unknown", undefined]);
     // An ordinary column keeps its values, so the table stays reported until it has been compared.
     await sql(
       primary,
@@ -123,7 +120,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       "ALTER TABLE app.brief MODIFY s DECIMAL(30, 12)",
     );
     const [former] = await reported("GENERATED_VALUES_DIFFER aria brief");
-    assert.match(former?.remedy ?? "", /reinitialise.*outlast\.uncompared/);
+    assert.match(former?.next ?? "", /reinitialise.*outlast\.uncompared/);
     await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "ALTER TABLE app.brief ENGINE = InnoDB");
     await reported();
   });
@@ -143,7 +140,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       return existsSync(checkpointFileOf(memberDirectory)) ? null : true;
     });
     const [problem] = await reported("GENERATED_VALUES_DIFFER late");
-    assert.match(problem?.remedy ?? "", /switch over/);
+    assert.match(problem?.next ?? "", /switch over/);
     await waitForRow(
       socketOf(replica),
       "SELECT text FROM outlast.kept WHERE name = 'formerly generated'",
@@ -177,7 +174,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       const { problems: found = [] } = await waitUntilResponding(clone);
       return found.some(({ code }) => code === "REPLICA_DIVERGED") ? found : null;
     });
-    assert.match(problems.find(({ code }) => code === "GENERATED_VALUES_DIFFER")?.cause ?? "", /app\.late$/);
+    assert.match(problems.find(({ code }) => code === "GENERATED_VALUES_DIFFER")?.what ?? "", /app\.late$/);
     await clone.stop();
     await rm(join(mariadbLayout(replica.spec.memberDirectory).datadir, "outlast.uncompared"));
     await reported();

@@ -98,11 +98,11 @@ describe("the promotion of a MariaDB replica", () => {
     );
   const createEvent = (name: string, status = "") =>
     `CREATE EVENT app.${name} ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' ${status} DO DO 0`;
-  const causes = async () => ((await waitUntilResponding(replica)).problems ?? []).map(({ cause }) => cause);
+  const causes = async () => ((await waitUntilResponding(replica)).problems ?? []).map(({ what }) => what);
 
   async function clearWarning(): Promise<void> {
     const [problem] = (await waitUntilResponding(replica)).problems ?? [];
-    await sql(replica, /DELETE .*/.exec(problem?.remedy ?? "")?.[0] ?? "");
+    await sql(replica, /DELETE .*/.exec(problem?.next ?? "")?.[0] ?? "");
     await keep(replica);
     assert.deepEqual(await causes(), []);
   }

@@ -82,7 +82,7 @@ describe("cloning a former MariaDB primary", () => {
     await replica.stop();
     const { what } = expectDone(await replica.perform({ kind: "reseed", source: primary.spec }, 120_000));
     await startReplica();
-    const notice = (await problemOf(replica, "DIVERGENT_WRITES_UNREVIEWED"))?.cause;
+    const notice = (await problemOf(replica, "DIVERGENT_WRITES_UNREVIEWED"))?.what;
     await dismiss(replica);
     return { aside: /moved to (\S+):/.exec(what)?.[1], notice };
   }
@@ -105,8 +105,8 @@ describe("cloning a former MariaDB primary", () => {
     await cluster.until("the replica differs", WITHIN_MS, () => problemOf(replica, "REPLICA_DIVERGED"));
     await failOver();
     const problem = await problemOf(primary, "DIVERGENT_WRITES_UNREVIEWED");
-    assert.deepEqual([problem?.unverified, problem?.promotion], [true, undefined]);
-    assert.match(problem?.cause ?? "", /app\.flags$/);
+    assert.deepEqual([problem?.severity, problem?.promotion], ["unknown", undefined]);
+    assert.match(problem?.what ?? "", /app\.flags$/);
     const { aside = "", notice = "" } = await clone();
     assert.ok((await readFile(join(aside, "data", "app", "flags.ibd"))).includes("only here"));
     assert.match(notice, /app\.flags/);
@@ -179,7 +179,7 @@ describe("cloning a former MariaDB primary", () => {
       "it reports the table",
       WITHIN_MS,
       async () =>
-        /app\.early/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.cause ?? "") || null,
+        /app\.early/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.what ?? "") || null,
     );
     await sql(primary, "DROP TABLE app.early");
     await clone();
@@ -199,8 +199,7 @@ describe("cloning a former MariaDB primary", () => {
     await cluster.until(
       "it reports the table",
       WITHIN_MS,
-      async () =>
-        /app\.late/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.cause ?? "") || null,
+      async () => /app\.late/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.what ?? "") || null,
     );
     assert.match((await clone()).notice ?? "", /app\.late/);
     await sql(primary, "DROP TABLE app.late");
@@ -223,10 +222,7 @@ describe("cloning a former MariaDB primary", () => {
       await waitUntilResponding(replica);
       return !existsSync(dataFile(replica, "outlast.original")) || null;
     });
-    assert.match(
-      (await problemOf(replica, "DIVERGENT_WRITES_UNREVIEWED"))?.cause ?? "",
-      /had: app\.rebuilt$/,
-    );
+    assert.match((await problemOf(replica, "DIVERGENT_WRITES_UNREVIEWED"))?.what ?? "", /had: app\.rebuilt$/);
     await sql(primary, "DROP TABLE app.rebuilt, app.compared");
     await clone();
     await published("differing tables", "");

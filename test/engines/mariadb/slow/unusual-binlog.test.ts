@@ -32,7 +32,7 @@ async function startShop(subnet: number, sites = [1, 2]) {
 }
 
 const causesAt = async (member: TestMember) =>
-  ((await waitUntilResponding(member)).problems ?? []).map(({ cause }) => cause).join();
+  ((await waitUntilResponding(member)).problems ?? []).map(({ what }) => what).join();
 
 test("a primary's position includes transactions that carry another server's ID", async (t) => {
   const { cluster, first, second } = await startShop(107);
@@ -78,7 +78,7 @@ test("a primary's position includes transactions that carry another server's ID"
     await imported(second, 4);
     for (const n of [5, 6]) await administer(first, `INSERT INTO shop.notes VALUES (${n})`);
     const { problems = [], replication } = await waitUntilResponding(second);
-    assert.match(problems.map(({ cause }) => cause).join(), /transactions of its own .*3-99-2/);
+    assert.match(problems.map(({ what }) => what).join(), /transactions of its own .*3-99-2/);
     assert.equal(replication?.diverged, true);
     await second.stop();
     const divergentFile = `${second.spec.memberDirectory}.imported.txt`;
@@ -388,7 +388,7 @@ test("after RESET MASTER on a synchronous primary, a replica's position is rejec
     await cluster.until("it is reported", 20_000, async () => (await causesAt(second)) || null),
     /RESET MASTER on the primary/,
   );
-  const remedy = problem.remedy.replace(/^.*: /, "").split("; ");
+  const remedy = problem.next.replace(/^.*: /, "").split("; ");
   await administer(first, "SET GLOBAL rpl_semi_sync_master_enabled = OFF", ...remedy);
   await waitingCommit;
   assert.equal(await causesAt(first), "");

@@ -369,8 +369,8 @@ test("a replacement names the library, the locale and the indexes that would fai
       delivery: { role, settings: {} },
     });
     return problems.map(
-      ({ severity, code, cause }) =>
-        `${severity} ${code} ${/vendor_extension|xx_XX|names_pkey/.exec(cause)?.[0]}`,
+      ({ severity = "failing", code, what }) =>
+        `${severity} ${code} ${/vendor_extension|xx_XX|names_pkey/.exec(what)?.[0]}`,
     );
   };
   assert.deepEqual(await restore("replacement"), [

@@ -135,7 +135,11 @@ for (const series of [17, 18] as const satisfies readonly FetchedSeries[])
         queries: QUERIES,
       });
       await removeTree(directory);
-      return [choice.backup.id, ...answers, ...problems.map(({ code, severity }) => `${code} ${severity}`)];
+      return [
+        choice.backup.id,
+        ...answers,
+        ...problems.map(({ code, severity = "failing" }) => `${code} ${severity}`),
+      ];
     };
     if (series === 18) {
       const task = { ...surroundings, url, workload: "shop", directory: join(root, "spool") };

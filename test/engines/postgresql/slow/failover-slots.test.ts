@@ -59,7 +59,7 @@ function failoverSlotTests(series: 17 | 18): void {
     await checks.examine(false, within(60_000));
     const login = await checks.standbys?.logIn(source.spec, within(60_000));
     assert.ok(login?.kind === "answered");
-    return login.problems.map(({ code, cause }) => `${code} ${cause}`).join("\n");
+    return login.problems.map(({ code, what }) => `${code} ${what}`).join("\n");
   };
 
   before(async () => {

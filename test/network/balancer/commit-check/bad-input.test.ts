@@ -20,8 +20,8 @@ test("balancers start without their password file, say so, and read it once it e
   await using balancers = await startBalancers({ paris: url, frankfurt: url.replace("15432", "15434") });
   const atBoth = (code: string) => [`paris ${code}`, `frankfurt ${code}`];
   const { problems } = await balancers.settles(null, atBoth("COMMIT_CHECK_PASSWORD_FILE"));
-  assert.match(problems[0]?.cause ?? "", /password cannot be read \(ENOENT\)/);
-  assert.ok(problems[0]?.remedy.includes(balancers.passwordFile));
+  assert.match(problems[0]?.what ?? "", /password cannot be read \(ENOENT\)/);
+  assert.ok(problems[0]?.next.includes(balancers.passwordFile));
   await writeFile(balancers.passwordFile, "s3cr3tXq\n");
   await balancers.settles(null, atBoth("COMMIT_CHECK_UNREACHABLE"));
   assert.ok(!balancers.output.join().includes("s3cr3tXq"));

@@ -80,8 +80,8 @@ spec:
         const status = await queryBalancerOnlyStatus(plan, { ...PORTS, timeoutMs: 5_000, signal });
         output.push(JSON.stringify(status));
         assert.deepEqual(
-          status.problems.flatMap(({ location, code }) =>
-            ABOUT_THE_ANSWER.includes(code) ? [] : `${location} ${code}`,
+          status.problems.flatMap(({ where, code }) =>
+            ABOUT_THE_ANSWER.includes(code) ? [] : `${where} ${code}`,
           ),
           problems,
         );

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import type { WorkloadStatus } from "../../../../src/failover/status/workload-status.ts";
+import type { WorkloadStatusJson } from "../../../../src/failover/client/status-view.ts";
 import { provideTunnelTools } from "../../../../src/network/east-west/device/tools.ts";
 import type { EastWestStatus } from "../../../../src/network/east-west/plan/assess.ts";
 import type { EastWestVerification } from "../../../../src/network/east-west/plan/verify.ts";
@@ -47,7 +47,9 @@ const healthyTunnel = async () =>
   JSON.parse(await eventually("paris", "eastwest status -o json", 0)) as EastWestStatus;
 
 async function primaryTerm(): Promise<unknown> {
-  const { status } = JSON.parse(await eventually("paris", "status -o json", 0)) as { status: WorkloadStatus };
+  const { status } = JSON.parse(await eventually("paris", "status -o json", 0)) as {
+    status: WorkloadStatusJson;
+  };
   return [status.primary, status.epoch];
 }
 

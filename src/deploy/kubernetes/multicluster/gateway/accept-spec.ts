@@ -1,6 +1,5 @@
 // Chooses the spec that a gateway runs: the ClusterSet's own if it is acceptable, or else the last one that was. Pure.
-import type { ConditionState } from "../../kubernetes-object.ts";
-import { trueCondition } from "../api-changes.ts";
+import { type ConditionState, trueCondition } from "../../kubernetes-object.ts";
 import { checkLocalAddresses, type LocalAddress } from "./check-local-addresses.ts";
 import { type ClusterSetObject, type ClusterSetSpec, parseClusterSetSpec } from "../cluster-set.ts";
 

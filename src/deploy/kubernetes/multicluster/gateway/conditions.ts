@@ -1,7 +1,12 @@
 // Derives the conditions of a ClusterSet from what its gateway has verified. Pure.
 import type { TunnelProblem, TunnelStatus } from "../../../../core/api/tunnel.ts";
-import { type ConditionState, falseCondition } from "../../kubernetes-object.ts";
-import { someOf, trueCondition, unknownCondition } from "../api-changes.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  trueCondition,
+  unknownCondition,
+} from "../../kubernetes-object.ts";
+import { someOf } from "../api-changes.ts";
 import {
   CLUSTER_SET_COMPONENTS,
   CLUSTER_SET_NAMESPACE,

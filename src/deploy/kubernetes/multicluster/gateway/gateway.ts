@@ -9,9 +9,9 @@
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../../api-client.ts";
-import type { ConditionState } from "../../kubernetes-object.ts";
+import { type ConditionState, unknownCondition } from "../../kubernetes-object.ts";
 import { type PassScheduler, passScheduler } from "../../../../platform/runtime/alarm.ts";
-import { statusIfChanged, unknownCondition } from "../api-changes.ts";
+import { statusIfChanged } from "../api-changes.ts";
 import {
   CLUSTER_SET_API_VERSION,
   CLUSTER_SET_NAME,

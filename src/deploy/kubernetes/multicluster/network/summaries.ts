@@ -1,5 +1,6 @@
 // Reduces Nodes and Pods to what the gateway needs for its routes. Pure.
 import { isIPv4 } from "node:net";
+import { hasReadyCondition } from "../../reported-status.ts";
 import { objectKey } from "../../informer.ts";
 import { type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
 import { CLUSTER_SET_COMPONENTS } from "../cluster-set.ts";
@@ -32,7 +33,7 @@ export function summariseNode(object: KubernetesObject): NodeSummary | null {
     name: metadata.name,
     address,
     podRanges: spec?.podCIDRs ?? [],
-    isReady: status?.conditions?.some((each) => each.type === "Ready" && each.status === "True") === true,
+    isReady: hasReadyCondition(status?.conditions),
   };
 }
 

@@ -1,6 +1,12 @@
 // Derives the condition PodsConnected: whether ordinary pods of this cluster reach those of every other cluster. Pure.
-import { type ConditionState, falseCondition, firstUnmet } from "../../kubernetes-object.ts";
-import { someOf, trueCondition, unknownCondition } from "../api-changes.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  firstUnmet,
+  trueCondition,
+  unknownCondition,
+} from "../../kubernetes-object.ts";
+import { someOf } from "../api-changes.ts";
 import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, CLUSTER_SET_PORTS } from "../cluster-set.ts";
 
 export type ProbeOutcome =

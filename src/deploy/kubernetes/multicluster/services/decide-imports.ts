@@ -5,15 +5,14 @@
 // therefore stay the same through a partition. A gateway that has just started does not know the others' exports, and
 // leaves the imports that they contribute to unchanged until they respond or expire.
 import { objectKey } from "../../informer.ts";
-import { type ConditionState, falseCondition, type KubernetesObject } from "../../kubernetes-object.ts";
 import {
-  type ApiChange,
-  applyIfChanged,
-  someOf,
-  statusIfChanged,
+  type ConditionState,
+  falseCondition,
+  type KubernetesObject,
   trueCondition,
   unknownCondition,
-} from "../api-changes.ts";
+} from "../../kubernetes-object.ts";
+import { type ApiChange, applyIfChanged, someOf, statusIfChanged } from "../api-changes.ts";
 import {
   type ExportedService,
   type ExportSources,

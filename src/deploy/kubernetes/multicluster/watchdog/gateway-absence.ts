@@ -1,6 +1,12 @@
 // Decides whether the status of a ClusterSet and its Services must say that the gateway is down, which it cannot report itself. Pure.
-import { type ConditionState, falseCondition, type KubernetesObject } from "../../kubernetes-object.ts";
-import { type ApiChange, statusIfChanged, unknownCondition } from "../api-changes.ts";
+import { hasReadyCondition } from "../../reported-status.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  type KubernetesObject,
+  unknownCondition,
+} from "../../kubernetes-object.ts";
+import { type ApiChange, statusIfChanged } from "../api-changes.ts";
 import {
   CLUSTER_SET_API_VERSION,
   CLUSTER_SET_COMPONENTS,
@@ -46,10 +52,7 @@ export function isReadyPod(pod: KubernetesObject): boolean {
   const { conditions = [] } = (pod["status"] ?? {}) as {
     readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
-  return (
-    pod.metadata.deletionTimestamp === undefined &&
-    conditions.some(({ type, status }) => type === "Ready" && status === "True")
-  );
+  return pod.metadata.deletionTimestamp === undefined && hasReadyCondition(conditions);
 }
 
 const readyReasonOf = (status: ClusterSetObject["status"]): string | undefined =>
@@ -117,7 +120,7 @@ export function unverifiedServiceChanges(
   const unverified = unknownCondition(reason, "this cluster's gateway does not report; see the ClusterSet");
   return services.flatMap((service) => {
     const { conditions = [], ...fields } = service.status ?? {};
-    if (!conditions.some(({ type, status }) => type === "Ready" && status === "True")) return [];
+    if (!hasReadyCondition(conditions)) return [];
     const current = Object.fromEntries(conditions.map((each) => [each.type, each as ConditionState]));
     return statusIfChanged(service, {
       apiVersion: MCS_API_VERSION,

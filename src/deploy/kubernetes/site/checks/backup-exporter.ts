@@ -1,6 +1,6 @@
 // Derives the condition BackedUp of a site on the host network from the metrics of `outlast backup status --listen`, which
 // runs in the site's pod. That pod is in the plan's own namespace, where the operator may not run commands.
-import { isHealthy, PROBLEM_SEVERITIES } from "../../../../core/problem.ts";
+import { isHealthy, PROBLEM_SEVERITIES, severityField } from "../../../../core/problem.ts";
 import { componentUrl } from "../../../../platform/certificates/tls-identity.ts";
 import { requestComponent, requestErrorMessage } from "../../../../platform/protocols/http/client.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
@@ -20,7 +20,10 @@ const SCRAPE_TIMEOUT_MS = 45_000;
 /** Metrics carry no causes, so the message names the command that prints them. Pure. */
 export function conditionFromMetrics(metrics: string, pod: string): ConditionState {
   const problems = [...metrics.matchAll(/^outlast_problem\{.*\bcode="(\w+)",severity="(\w+)"/gm)].map(
-    ([, code, label]) => ({ code, severity: PROBLEM_SEVERITIES.find((each) => each === label) ?? "unknown" }),
+    ([, code, label]) => ({
+      code,
+      ...severityField(PROBLEM_SEVERITIES.find((each) => each === label) ?? "unknown"),
+    }),
   );
   const healthy = isHealthy(problems);
   if (healthy === true)

@@ -6,7 +6,7 @@ import {
   examplePostgresPlan,
   silentResponse,
 } from "../../../../../test/failover/status/example-responses.ts";
-import { type SiteProblem, warningProblem } from "../../../../core/failover/site-problem.ts";
+import { type Problem, warning } from "../../../../core/problem.ts";
 import { aggregateStatus } from "../../../../strategies/status.ts";
 import { parsePlan } from "../../../../plan/parse.ts";
 import { buildPlanResourceStatus } from "../../plan-status.ts";
@@ -59,7 +59,7 @@ test("a plan stays ready while added records only wait for the restart", () => {
 test("Tested is unknown while a failover may be missing from the records, and a plan without tests can be ready", () => {
   const now = "2026-01-01T10:00:00Z";
   const silent = aggregateStatus(examplePostgresPlan(), EXAMPLE_SITES.map(silentResponse), { wall: now });
-  const healthy = (...problems: SiteProblem[]) => ({
+  const healthy = (...problems: Problem[]) => ({
     ...silent,
     asPromised: true,
     conditions: [],
@@ -80,7 +80,7 @@ test("Tested is unknown while a failover may be missing from the records, and a 
     const ofType = (wanted: string) => conditions.find(({ type }) => type === wanted);
     return [ofType("Tested")?.reason, ofType("Ready")?.status];
   };
-  const unstored = healthy(warningProblem("RECORD_NOT_STORED", "", ""));
+  const unstored = healthy(warning("RECORD_NOT_STORED", "", ""));
   const noTests = { status: "Unknown", reason: "NoTests", message: "" } as const;
   assert.deepEqual(states(tested(0, "", ""), healthy()), ["Tested", "True"]);
   assert.deepEqual(states(tested(0, "", ""), unstored), ["RecordNotStored", "Unknown"]);

@@ -72,5 +72,5 @@ export function withUnstoredFailovers(
   const unstored = workloadProblems(workload).find(({ code }) => code === "RECORD_NOT_STORED");
   return unstored === undefined
     ? tested
-    : unknownCondition("RecordNotStored", `${unstored.location}: ${unstored.cause}; ${unstored.remedy}`);
+    : unknownCondition("RecordNotStored", `${unstored.where}: ${unstored.what}; ${unstored.next}`);
 }

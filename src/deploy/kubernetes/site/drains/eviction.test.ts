@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { siteProblemJson } from "../../../../core/api/site-problem.ts";
 import {
   EXAMPLE_SITES,
   examplePostgresPlan,
@@ -7,7 +8,7 @@ import {
   siteResponse,
   withEpochRecord,
 } from "../../../../../test/failover/status/example-responses.ts";
-import { warningProblem } from "../../../../core/failover/site-problem.ts";
+import { unverified } from "../../../../core/problem.ts";
 import { unprotectedProblems } from "../../../../failover/agent/lease/unprotected-writes.ts";
 import { aggregateStatus } from "../../../../strategies/status.ts";
 import { isBeingDrained, whySiteIsNeeded } from "./eviction.ts";
@@ -50,7 +51,7 @@ test("no site may be evicted during an operation, and the primary only if it has
 test("a primary whose application was evicted may follow it, even if the plan tolerates no loss", () => {
   const unhealthy = { ...statusWithout(), survives: [], asPromised: false };
   assert.deepEqual(reasons(unhealthy), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
-  const problems = [{ code: "CLAIMS_NOT_SERVED", severity: "blocking", cause: "", remedy: "" }] as const;
+  const problems = [{ code: "CLAIMS_NOT_SERVED", what: "", next: "" }] as const;
   const sites = unhealthy.sites.map((each) =>
     each.site === unhealthy.primary ? { ...each, problems } : each,
   );
@@ -59,7 +60,7 @@ test("a primary whose application was evicted may follow it, even if the plan to
 
 test("a standby whose cordon fails its start check may be evicted while the other sites are healthy", () => {
   const status = { ...statusWithout(), survives: [], asPromised: false };
-  const problems = [{ code: "CLAIMS_NOT_READY", severity: "blocking", cause: "", remedy: "" }] as const;
+  const problems = [{ code: "CLAIMS_NOT_READY", what: "", next: "" }] as const;
   const sites = status.sites.map((each) => (each.site === "london" ? { ...each, problems } : each));
   assert.deepEqual(reasons({ ...status, sites }), ["NoRedundancy", "NoRedundancy", undefined]);
   const lagging = sites.map((each) => (each.site === "frankfurt" ? { ...each, data: "no" as const } : each));
@@ -68,7 +69,10 @@ test("a standby whose cordon fails its start check may be evicted while the othe
 
 test("an unknown RPO holds up only the eviction of a primary with unprotected tables", () => {
   const reasonsWith = (unprotected: string[], ...others: ReturnType<typeof unprotectedProblems>) => {
-    const readiness = { ageMs: 0, problems: [...unprotectedProblems(unprotected, []), ...others] };
+    const readiness = {
+      ageMs: 0,
+      problems: [...unprotectedProblems(unprotected, []), ...others].map(siteProblemJson),
+    };
     const responses = EXAMPLE_SITES.map((site) =>
       siteResponse(site, { ...withEpochRecord({ unprotected }), ...(site === "paris" ? { readiness } : {}) }),
     );
@@ -76,13 +80,7 @@ test("an unknown RPO holds up only the eviction of a primary with unprotected ta
   };
   assert.deepEqual(reasonsWith(["role app", "subscription feed"]), [undefined, undefined, undefined]);
   assert.deepEqual(reasonsWith(["role app", "table shop.carts"]), ["UnprotectedRows", undefined, undefined]);
-  const doubt = {
-    code: "CHECK_FAILED",
-    severity: "warning",
-    cause: "",
-    remedy: "",
-    unverified: true,
-  } as const;
+  const doubt = unverified("CHECK_FAILED", "", "");
   assert.deepEqual(reasonsWith(["role app"], doubt), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
 });
 
@@ -90,7 +88,7 @@ test("a finding about the data holds up only a switchover from a site without it
   for (const code of ["PAGE_CORRUPT", "COLLATION_VERSION_DIFFERS"] as const) {
     const readiness = {
       ageMs: 0,
-      problems: [{ ...warningProblem(code, "", ""), unverified: true as const }],
+      problems: [siteProblemJson(unverified(code, "", ""))],
     };
     const reasonsWith = (...affected: readonly string[]) => {
       const responses = EXAMPLE_SITES.map((site) =>

@@ -32,7 +32,7 @@ function isHealthyEnough(site: string, status: WorkloadStatus): boolean {
   const isNewToClients = (code: ErrorCode): boolean =>
     status.primary === site &&
     DATA_FINDINGS.includes(code) &&
-    !problems.some((each) => each.code === code && each.location === site);
+    !problems.some((each) => each.code === code && each.where === site);
   return problems.every(({ code }) => UNAFFECTED_BY_EVICTION.includes(code) && !isNewToClients(code));
 }
 

@@ -167,7 +167,7 @@ async function loadServer(
   return {
     additions,
     omittedTables,
-    problems: [...new Map(problems.map((each) => [each.cause, each])).values()],
+    problems: [...new Map(problems.map((each) => [each.what, each])).values()],
   };
 }
 

@@ -28,7 +28,7 @@ const KNOWN_ERRORS: Readonly<Record<string, readonly [code: ErrorCode, next: str
     "another session held a lock for more than 10 s: check SHOW PROCESSLIST, then run the command again",
   ],
   1213: ["TABLE_BUSY", "a deadlock occurred with a session that wrote the same rows: run the command again"],
-  1290: ["DATABASE_READ_ONLY", "this server is a read-only replica: connect to the primary"],
+  1290: ["READ_ONLY", "this server is a read-only replica: connect to the primary"],
   1153: [
     "ROW_TOO_LARGE",
     "SET GLOBAL max_allowed_packet to 1G on the live server, then run the command again",

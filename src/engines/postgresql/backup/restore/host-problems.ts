@@ -96,13 +96,13 @@ async function problemsOf(server: IsolatedPostgresql, database: string, major: n
     if (facts.collations.length > 0)
       await query({ database, text: compareWithCollationsSql(facts.collations) });
     const problems = databaseProblems(database, { ...facts, inRecovery: false }).map(
-      ({ code, cause, remedy }) =>
+      ({ code, what, next }) =>
         code === "DATABASE_UNUSABLE"
-          ? failing(code, cause, INSTALL)
+          ? failing(code, what, INSTALL)
           : (facts.indexes === null && facts.partitionedTables === null ? warning : failing)(
               code,
-              cause,
-              remedy,
+              what,
+              next,
             ),
     );
     return [...problems, ...(await unloadableFiles(server, database, facts.missingLibraries))];
@@ -119,5 +119,5 @@ export async function restoredDatabaseProblems(
   const problems: Problem[] = [];
   for (const database of databases) problems.push(...(await problemsOf(server, database, major)));
   // Several databases may need the same library.
-  return [...new Map(problems.map((problem) => [problem.cause, problem])).values()];
+  return [...new Map(problems.map((problem) => [problem.what, problem])).values()];
 }

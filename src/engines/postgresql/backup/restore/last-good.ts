@@ -6,7 +6,7 @@ import type { ValidationQuery } from "../../../../core/backup.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { clearDirectory } from "../../../../platform/runtime/files/files.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
-import { type Problem, problemFromFailure } from "../../../../core/problem.ts";
+import type { Problem } from "../../../../core/problem.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { laterTimestamp } from "../../../backup/coverage.ts";
 import { parseLsnText } from "../../../backup/timeline-branch.ts";
@@ -136,7 +136,7 @@ async function tablespaceProblems(
     return completenessProblems(task.choice.backup.id, doubt);
   } catch (cause) {
     if (!(cause instanceof OutlastError) || cause.failure.code !== "BACKUP_DATA_MISSING") throw cause;
-    return [{ ...problemFromFailure("failing", cause.failure), location: cause.failure.where }];
+    return [cause.failure];
   }
 }
 

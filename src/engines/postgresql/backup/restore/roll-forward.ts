@@ -275,8 +275,8 @@ async function inspectContents(
     if (files === "complete" && doubt === null) await confirmComplete(choice.backup, signal);
   }
   // A restore test reports no problems, and must not pass with this one.
-  for (const { code, cause, remedy } of isRestoreTest === true ? doubts : [])
-    throw definiteError(code, 5, cause, `backup ${choice.backup.id}`, remedy);
+  for (const { code, what, next } of isRestoreTest === true ? doubts : [])
+    throw definiteError(code, 5, what, `backup ${choice.backup.id}`, next);
   const answers: (string | null)[] = [];
   for (const query of queries) answers.push(await server.query(query));
   const contents = { databases: rows.map(({ name, bytes }) => ({ name, bytes: Number(bytes) })), answers };

@@ -31,7 +31,7 @@ const KNOWN: Readonly<Record<string, readonly [code: ErrorCode, next: string]>> 
     "TABLE_BUSY",
     "a deadlock occurred with a session that wrote the same rows: run the command again",
   ],
-  "25006": ["DATABASE_READ_ONLY", "this server is a read-only standby: connect to the primary"],
+  "25006": ["READ_ONLY", "this server is a read-only standby: connect to the primary"],
   "3D000": [
     "NO_SUCH_DATABASE",
     "specify the database that contains the tables; if it was dropped, recreate it from the restored cluster with pg_dump",

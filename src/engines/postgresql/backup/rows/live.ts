@@ -128,7 +128,7 @@ export async function openLivePostgresqlRows(task: RowRestoreContext): Promise<L
 
 const readOnlyError = (where: string): OutlastError =>
   new OutlastError({
-    code: "DATABASE_READ_ONLY",
+    code: "READ_ONLY",
     definite: true,
     what: "this server is a read-only standby",
     where,

@@ -1,4 +1,5 @@
 // Adds the commit check to the check of a site's front-end. A site passes a probe only if both pass.
+import { openTargetCheck } from "../target-check.ts";
 import type { RoutingPlan } from "../../../../core/plan/plan.ts";
 import { COMMIT_FAILURES } from "../../../../core/routing/commit-failure.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
@@ -14,12 +15,12 @@ export interface CommitCheckOptions {
   readonly log: Log;
 }
 
-/** Returns `frontEnd` itself if the plan has no commit check. Otherwise the result owns it. */
-export async function withCommitCheck(
-  frontEnd: SiteCheck,
+/** Checks the sites of a plan without a workload: their targets and, if the plan has a commit check, their databases. */
+export async function openSiteCheck(
   plan: RoutingPlan,
   { checker, clock, log }: CommitCheckOptions,
 ): Promise<SiteCheck> {
+  const frontEnd = await openTargetCheck(plan, { clock, log });
   const { commitCheck, timing } = plan.balancer;
   if (commitCheck === undefined) return frontEnd;
   const { urls, passwordFile } = commitCheck;

@@ -44,7 +44,7 @@ async function inspectSite({ name, target }: Site, signal: AbortSignal): Promise
   const facts = orThrow(inspected);
   if (facts.readOnly === null) return facts;
   throw definiteError(
-    "TARGET_READ_ONLY",
+    "READ_ONLY",
     3,
     `site ${name} is read-only: ${facts.readOnly}`,
     target.displayUrl,

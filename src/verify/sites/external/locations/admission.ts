@@ -1,4 +1,5 @@
 // Decides whether a machine may join a measurement. Pure.
+import { versionSeries } from "../../../../core/text/version-number.ts";
 import { type JoinRequest, LOCATIONS_MAX, type CoordinatorRefusal } from "./messages.ts";
 
 export interface JoinAdmission {
@@ -9,15 +10,12 @@ export interface JoinAdmission {
   readonly attemptByLocation: ReadonlyMap<string, string>;
 }
 
-/** The clients' schedule and the history format are stable within a minor version. */
-const minorVersion = (version: string): string => version.split(".").slice(0, 2).join(".");
-
 /** Returns null if the machine may join. */
 export function joinRefusal(
   { phase, version, ownLocation, attemptByLocation }: JoinAdmission,
   request: JoinRequest,
 ): CoordinatorRefusal | null {
-  if (minorVersion(request.version) !== minorVersion(version))
+  if (versionSeries(request.version) !== versionSeries(version))
     return {
       code: "VERSION_DIFFERS",
       what: `the first machine runs Outlast ${version}, but this machine runs ${request.version}`,

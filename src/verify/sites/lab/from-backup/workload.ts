@@ -131,9 +131,7 @@ export const withUserApplication =
           inconclusiveReasons: [
             ...inconclusiveReasons,
             ...weakened.map(describeUncountedLoss),
-            ...doubts().map(
-              ({ code, location, cause, remedy }) => `${location}: ${cause} (${code}); ${remedy}`,
-            ),
+            ...doubts().map(({ code, where, what, next }) => `${where}: ${what} (${code}); ${next}`),
           ],
           ...(observations === undefined ? {} : { application: observations }),
         };

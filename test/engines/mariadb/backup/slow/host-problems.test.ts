@@ -18,7 +18,7 @@ test("a replacement names the libraries of plugins and functions that are missin
   const choice = { backup: await rig.take(server, "shop"), logs: [], to: null };
   const { problems = [] } = await rig.restore(choice, { role: "replacement", settings: {} });
   assert.deepEqual(
-    problems.map(({ severity, cause }) => `${severity} ${/absent_\w+/.exec(cause)?.[0]}`),
+    problems.map(({ severity = "failing", what }) => `${severity} ${/absent_\w+/.exec(what)?.[0]}`),
     ["failing absent_plugin", "failing absent_function"],
   );
 });

@@ -62,7 +62,7 @@ for (const [settings, expected] of SETTINGS)
     const { code } = await runCommand(["sh", "-c", start ?? "false"]);
     if (code === 0) await rig.stop("sound");
     assert.equal(code === 0, expected === null, await readFile(join(task.directory, "logfile"), "utf8"));
-    assert.match(problems.map(({ cause }) => cause).join(), expected ?? /^$/);
+    assert.match(problems.map(({ what }) => what).join(), expected ?? /^$/);
   });
 
 test("libraries, dictionaries and authentication methods that do not load here are named", async () => {
@@ -79,7 +79,9 @@ test("libraries, dictionaries and authentication methods that do not load here a
   });
   assert.deepEqual(
     problems
-      .map(({ severity, cause }) => `${severity} ${/sspi|foreign\.so|absent_\w+/i.exec(cause)?.[0]}`)
+      .map(
+        ({ severity = "failing", what }) => `${severity} ${/sspi|foreign\.so|absent_\w+/i.exec(what)?.[0]}`,
+      )
       .sort(),
     [
       "Absent_Audit",
@@ -135,5 +137,5 @@ test("a changed default collation names partial indexes and tables with text ran
   await rig.stop("partial");
   const restore = { ...(await rig.restoreTask("partial", "resorted")), delivery };
   const { problems = [] } = await postgresqlBackupDriver.restore(restore);
-  assert.match(problems[0]?.cause ?? "", /rebuilt: early_names; .*wrong partition of these tables: ranges$/);
+  assert.match(problems[0]?.what ?? "", /rebuilt: early_names; .*wrong partition of these tables: ranges$/);
 });

@@ -134,7 +134,7 @@ test("DNS follows the primary, keeps its route through a common mistake, and wit
     "paris COMMIT_CHECK_LOGIN_REFUSED",
     "frankfurt COMMIT_CHECK_LOGIN_REFUSED",
   ]);
-  assert.match(held.problems[0]?.cause ?? "", /password authentication failed for user "app"/);
+  assert.match(held.problems[0]?.what ?? "", /password authentication failed for user "app"/);
   // Any DNS client can read a route's reason.
   assert.doesNotMatch(JSON.stringify(held.routes), /"app|authentication/);
   await writeFile(passwordFile, POSTGRESQL_PASSWORD);
