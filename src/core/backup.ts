@@ -48,6 +48,8 @@ export interface BackupSpec extends RepositorySpec {
   readonly hasTestsOff?: true;
   /** Whether a part of the repository's data is read every day. If absent, the default applies. */
   readonly verifiesData?: boolean;
+  /** The "column …" entries of spec.workload.expendable, if any. */
+  readonly expendable?: readonly string[];
   /** Related sources that share the repository and are restored to the same point in time, if any. */
   readonly with?: readonly RelatedBackupSource[];
   /** The failure domain that holds the repository: a site of the plan, or any region. Only `outlast check` uses it. */
@@ -186,12 +188,14 @@ export interface BackupRecord {
   readonly lastStatement?: number;
   /** MariaDB archive batch: the position of its last statement that used the system time zone. Absent if it has none. */
   readonly lastTimeZoneStatement?: number;
-  /** MariaDB archive batch: the position of its last row event whose replay may give a stored generated column another value. Absent if it has none. */
+  /** MariaDB archive batch: the last position at which a stored generated column that is not expendable may have depended on a setting. Absent if there is none. */
   readonly lastGeneratedWrite?: number;
-  /** MariaDB: the quoted name of that event's table. In a dump: that of a table whose stored generated values a load will change. */
+  /** MariaDB: that column, as DATABASE.TABLE.COLUMN, or such a column in a dump. Release 0.1.0 wrote its table's quoted name. */
   readonly generatedTable?: string;
-  /** MariaDB archive batch: checksums of the names of the tables that may have stored generated columns at its end. Absent in records that earlier releases wrote. */
+  /** MariaDB archive batch: whether the source had any stored generated column at its end. Absent in records that earlier releases wrote. */
   readonly storedTables?: string;
+  /** MariaDB base backup: the columns that were expendable when it was taken, as in `BackupSpec`. Absent if there were none. */
+  readonly expendable?: readonly string[];
   /** MariaDB archive batch: checksums of the names of the tables whose DDL was judged by their definition after its end. Absent if there are none. */
   readonly examinedTables?: string;
   /** MariaDB: the source's system time zone, as "ABBREVIATION:CHECKSUM". Absent in records that earlier releases wrote. */

@@ -83,7 +83,8 @@ function toMtbf({ mtbf }: PlanDocument["spec"]): Pick<Plan, "mtbfMs"> {
   return entries.length === 0 ? {} : { mtbfMs: Object.fromEntries(entries) };
 }
 
-function toBackup(written: BackupDocument): BackupSpec {
+function toBackup(written: BackupDocument, expendable: readonly string[] = []): BackupSpec {
+  const columns = expendable.filter((entry) => entry.startsWith("column "));
   const { repository = "", credentialsFile, passwordFile = "", source = null, verifyData } = written;
   const hasTestsOff = written.restoreTest?.every === "never";
   const restoreTest = hasTestsOff ? undefined : written.restoreTest;
@@ -98,6 +99,7 @@ function toBackup(written: BackupDocument): BackupSpec {
   }));
   return {
     ...(companions.length === 0 ? {} : { with: companions }),
+    ...(columns.length === 0 ? {} : { expendable: columns }),
     source,
     storage: requireParsed(parseRepositoryLocation(repository, credentialsFile ?? null)),
     passwordFile,
@@ -242,7 +244,7 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
       ? {}
       : spec.backup.external === true
         ? { hasExternalBackup: true }
-        : { backup: toBackup(spec.backup) }),
+        : { backup: toBackup(spec.backup, workload.expendable) }),
     ...(spec.proof === undefined ? {} : { proof: toProofSpec(spec.proof) }),
     ...(spec.health === undefined ? {} : { healthPort: spec.health.port }),
     ...(spec.probeFromSites === undefined || spec.probeFromSites === "auto"

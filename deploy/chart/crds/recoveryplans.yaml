@@ -254,10 +254,10 @@ spec:
                         - yours
                     expendable:
                       type: array
-                      description: "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown. Default: none."
+                      description: "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown. `column DATABASE.TABLE.NAME` accepts that a MariaDB replica or restore may compute other values for a stored generated column. Default: none."
                       items:
                         type: string
-                        pattern: ^(?:role|database|subscription|table) .+$
+                        pattern: ^(?:role|database|subscription|table|column) .+$
                     ledgerPassword:
                       type: string
                       description: "With `required`, the sample ledger's PostgreSQL or MariaDB admits no client without the sites' password, and replicates over TLS if the sites have certificates. A site keeps the value with which its data was created. Ignored with `databases: yours` and with other engines. Default: `required` for a new installation and in a lab without clusters, otherwise `none`."

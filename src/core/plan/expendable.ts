@@ -1,7 +1,7 @@
 // Matches the entries of spec.workload.expendable, which name the writes that a failover may lose. Pure.
 
-/** For example "role reports" or "table shop.public.carts". */
-export const EXPENDABLE_PATTERN = /^(?:role|database|subscription|table) .+$/;
+/** For example "role reports", "table shop.public.carts" or "column shop.orders.share". */
+export const EXPENDABLE_PATTERN = /^(?:role|database|subscription|table|column) .+$/;
 
 /** An entry that ends in `*` matches every name with that prefix. */
 export const isExpendable = (expendable: readonly string[], name: string): boolean =>

@@ -68,6 +68,8 @@ export interface BaseBackupTask extends BackupContext {
   readonly name: string | null;
   /** The backup is not urgent, so the initial checkpoint may be spread over several minutes. */
   readonly spreadCheckpoint?: boolean;
+  /** As in `BackupSpec`. */
+  readonly expendable?: readonly string[];
 }
 
 export interface SchedulerLockTask extends BackupContext {
@@ -85,11 +87,13 @@ export interface SchedulerLock extends AsyncDisposable {
 export interface LogArchiverTask extends SchedulerLockTask {
   /** A private spool directory for log data that has been received but not archived yet. */
   readonly directory: string;
+  /** As in `BackupSpec`. */
+  readonly expendable?: readonly string[];
 }
 
 export type SpoolTask = Pick<
   LogArchiverTask,
-  "repository" | "workload" | "directory" | "signal" | "progress"
+  "repository" | "workload" | "directory" | "signal" | "progress" | "expendable"
 >;
 
 /** If disposing of it throws, the spool may hold log that cannot be replayed, and must not be passed to `archiveSpool`. */

@@ -12,7 +12,7 @@ import { findUniqueValues } from "./data/unique-values.ts";
 import { mariadbLaunch } from "./launch.ts";
 import { MARIADB_PORTS } from "./ports.ts";
 import { provisionMariadb } from "./provision.ts";
-import { attachReplicatedMariadb } from "./replication/actions.ts";
+import { attachReplicatedMariadb } from "./replicated-member.ts";
 import { hasRecordedDivergence } from "./status/recorded-differences.ts";
 import { attachMariadb } from "./status/attach.ts";
 import { startStandbyProgress } from "./status/standby-progress.ts";

@@ -5,8 +5,8 @@
 //   data/outlast.altered   exists if a replica has used a filter, another source or an unsafe setting (status/replication-overrides.ts)
 //   data/outlast.inexact   lists the generated columns that have other values than in the clone's source (data/changed-columns.ts)
 //   data/outlast.different   lists the ranges of rows that differ from the primary's (status/recorded-differences.ts)
-//   data/outlast.uncompared   lists the tables whose generated values may differ, and that cannot be compared (status/formerly-generated.ts)
-//   data/outlast.examined   how far a replica has searched its binlog for further such tables (status/redefined-tables.ts)
+//   data/outlast.uncompared   lists the generated columns that have been seen and may depend on a setting (generated-columns/seen-columns.ts)
+//   data/outlast.examined   how far the site has been searched for further such columns (generated-columns/search-checkpoint.ts)
 //   data.seed/          labs only: restored data, on which the cluster is bootstrapped (backup/rehearsal/lab-primary.ts)
 //   outlast.cnf         user databases only: includes the user's settings (config/user-config.ts)
 //   socket/             certificates and, with user databases, the socket for local administrators

@@ -23,7 +23,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "`required` for a new installation and in a lab without clusters, otherwise `none`",
   ),
   "spec.workload.expendable": keyDescription(
-    "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown.",
+    "The writes that a failover or switchover may lose, whatever the RPO objective: `role NAME`, `database NAME` or `subscription NAME` if it overrides `synchronous_commit`, and `table DATABASE.SCHEMA.NAME` for an unlogged table (MariaDB: `table DATABASE.NAME` for a non-transactional one). A final `*` matches any suffix. Any that is not listed makes the RPO unknown. `column DATABASE.TABLE.NAME` accepts that a MariaDB replica or restore may compute other values for a stored generated column.",
     "none",
   ),
   "spec.workload.heartbeat": keyDescription(

@@ -86,7 +86,7 @@ const workload = z.strictObject({
   expendable: z
     .array(
       text(
-        '"role NAME", "database NAME", "subscription NAME" or "table DATABASE.SCHEMA.NAME"',
+        '"role NAME", "database NAME", "subscription NAME", "table DATABASE.SCHEMA.NAME" or "column DATABASE.TABLE.NAME"',
         EXPENDABLE_PATTERN,
       ),
     )

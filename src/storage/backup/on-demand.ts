@@ -27,6 +27,7 @@ export async function takeBackupNow(
   selection: BackupSelection,
   address: string | undefined,
   name: string | null,
+  expendable: readonly string[] = selection.backup?.expendable ?? [],
 ): Promise<void> {
   const signal = interruptSignal();
   const { repository: spec, url, workload, driver } = await backupSourceOf(address, selection);
@@ -37,6 +38,7 @@ export async function takeBackupNow(
     url,
     workload,
     name,
+    expendable,
     signal,
     progress: printProgress,
     ...driverEnvironment(),

@@ -39,6 +39,7 @@ export interface ScheduleOverrides {
   readonly restoreTestEvery?: number | "never";
   readonly verifyData?: boolean;
   readonly query?: readonly ValidationQuery[];
+  readonly expendable?: readonly string[];
   readonly workDir?: string;
   readonly workload?: string;
 }

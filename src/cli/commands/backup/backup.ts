@@ -50,6 +50,7 @@ import { expireClusterBackups, takeBackupNow, verifyBackups } from "../../../sto
 
 interface NowOptions extends RepositoryOptions {
   readonly name?: string;
+  readonly expendable?: readonly string[];
 }
 
 interface ListOptions extends RepositoryOptions {
@@ -64,6 +65,15 @@ function collectQueries(text: string, previous: readonly ValidationQuery[] = [])
     "expected a database and a query, such as 'shop: select count(*) from orders'",
   );
 }
+
+const expendableOption = (): Option =>
+  new Option(
+    "--expendable <entry>",
+    "accept that a MariaDB restore may compute other values for a stored generated column, as in 'column shop.orders.share' (repeatable; default: from the plan)",
+  ).argParser((entry: string, previous: readonly string[] = []) => {
+    if (/^column .+$/.test(entry)) return [...previous, entry];
+    throw new InvalidArgumentError("expected 'column DATABASE.TABLE.NAME'");
+  });
 
 async function init(options: RepositoryOptions): Promise<void> {
   const signal = interruptSignal();
@@ -212,9 +222,10 @@ export function build(): Command {
   add("now", "Take a full backup now")
     .addArgument(address())
     .option("--name <name>", "label for this backup, such as before-migration")
+    .addOption(expendableOption())
     .action(async (url: string | undefined, options: NowOptions) => {
       const name = options.name === undefined ? null : validBackupName(options.name, "--name");
-      await takeBackupNow(await selectBackups(options), url, name);
+      await takeBackupNow(await selectBackups(options), url, name, options.expendable);
     });
   add("run", "Archive WAL or binlogs continuously, and take base backups on a schedule")
     .addArgument(address())
@@ -253,6 +264,7 @@ export function build(): Command {
       "run this validation query in each restore test (repeatable)",
       collectQueries,
     )
+    .addOption(expendableOption())
     .option(
       "--work-dir <directory>",
       "directory for WAL that is waiting to be archived, and for restore tests",

@@ -98,10 +98,12 @@ const REPLAY_SETTINGS: MariadbServerSettings = {
   "log-warnings": "1",
 };
 
-export const startIsolatedMariadb = (
-  { directory, programs, settings, signal }: IsolatedMariadbSpec,
-  extraSettings: MariadbServerSettings = {},
-): Promise<IsolatedMariadb> =>
+export const startIsolatedMariadb = ({
+  directory,
+  programs,
+  settings,
+  signal,
+}: IsolatedMariadbSpec): Promise<IsolatedMariadb> =>
   startIsolatedServer(
     { product: "MariaDB", binary: programs["mariadbd"] ?? "mariadbd", directory, signal },
     {
@@ -110,7 +112,6 @@ export const startIsolatedMariadb = (
         : dataFormatSettings(settings)),
       ...REPLAY_SETTINGS,
       ...WITHOUT_RISKY_PLUGINS,
-      ...extraSettings,
     },
   );
 

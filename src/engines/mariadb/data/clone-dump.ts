@@ -13,7 +13,7 @@ import type { DumpSnapshot, DumpSource, OmittedView } from "../backup/base/consi
 import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.ts";
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
 import type { ColumnChecksum } from "../backup/base/column-checksums.ts";
-import { readBinlogEnd } from "../status/applied-statements.ts";
+import { readBinlogEnd } from "../status/logged-statements.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
 import { withExactEvents } from "../backup/restore/event-time-zones.ts";
 import { peerTlsIdentity, readMariadbPassword } from "../connection/credentials.ts";

@@ -41,7 +41,7 @@ import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
 import { checkLoadedClone, keepUniqueValues } from "./unique-values.ts";
-import { recordInheritedTables } from "../status/formerly-generated.ts";
+import { inheritedColumnsOf, recordSeenColumns } from "../generated-columns/seen-columns.ts";
 import { readPeerTexts, readStoredTexts } from "../replication/stored-texts.ts";
 import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
@@ -299,7 +299,7 @@ async function clone(
             ? await readPeerTexts(member, source, SOURCE_QUERY_MAX_MS, serverSignal)
             : null;
         const currentTexts = current?.kind === "done" ? current.value : null;
-        await recordInheritedTables(stagingDirectory, storedTexts.value, currentTexts);
+        await recordSeenColumns(stagingDirectory, inheritedColumnsOf(storedTexts.value, currentTexts));
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
         if (positioned.kind !== "done") return positioned;

@@ -11,14 +11,16 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
 import type { UniqueValues } from "../../contracts/replication.ts";
 import { keptDirectoryOf } from "../../shared/clone-space.ts";
-import { listStoredTables } from "../backup/base/stored-tables.ts";
-import { quoteNamedTable } from "../backup/binlog/rebuilt-tables.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { mariadbLayout } from "../layout.ts";
 import { readStoredTexts, type StoredTexts } from "../replication/stored-texts.ts";
-import { inheritedTablesAfter, readListedTables, UNKNOWN_TABLES } from "../status/formerly-generated.ts";
+import { listDependentColumns } from "../generated-columns/dependent-columns.ts";
+import { readCheckpoint } from "../generated-columns/search-checkpoint.ts";
+import { inheritedColumnsOf, readSeenColumns, UNKNOWN_COLUMNS } from "../generated-columns/seen-columns.ts";
+import { unacceptedColumns } from "../generated-columns/setting-free.ts";
+import { searchLoadedClone } from "../generated-columns/site-search.ts";
 import { matchesTimelineOf, recordClonedTimeline } from "../status/matched-timeline.ts";
 import {
   differingTablesOf,
@@ -26,12 +28,11 @@ import {
   readDifferingTables,
   readPeersDifferingTables,
 } from "../status/differing-tables.ts";
-import { writeFirstCheckpoint } from "../status/redefined-tables.ts";
 import { listSomeNames } from "../status/unclonable-tables.ts";
-import { mayDifferOnReplica } from "../status/uncompared-tables.ts";
-import { readStoredDefinitions } from "./table-definitions.ts";
 
 const SOURCE_QUERIES_MAX_MS = 120_000;
+/** Stands for the tables of a member that was stopped before this release had searched it. */
+const UNSEARCHED = "tables that were never searched for generated columns";
 
 const rowQueryOf =
   (connections: Pick<MariadbPool, "query">, signal: AbortSignal): MariadbRowQuery =>
@@ -39,21 +40,9 @@ const rowQueryOf =
     orThrow(await connections.query({ text, readOnly: true }, signal));
 
 const describeRisk = (tables: readonly string[]): string =>
-  `the only original values of ${listSomeNames(tables.map((name) => (name === UNKNOWN_TABLES ? "tables that the primary has yet to find" : name)))}, which the primary may lack since its promotion`;
+  `the only original values of ${listSomeNames(tables.map((name) => (name === UNKNOWN_COLUMNS ? "tables that the primary has yet to find" : name)))}, which the primary may lack since its promotion`;
 
-/** Returns the tables whose generated values the source may have computed differently, even if it has since made the columns ordinary ones. */
-async function findRecomputedTables(datadir: string, source: MariadbRowQuery): Promise<string[]> {
-  const current = await listStoredTables(source);
-  const currentColumns = new Map(current.map((table) => [quoteNamedTable(table), table.columns]));
-  const redefined = (await readStoredDefinitions(datadir, source)).filter(
-    (table) => !table.columns?.every((name) => currentColumns.get(quoteNamedTable(table))?.includes(name)),
-  );
-  return [...current.filter(mayDifferOnReplica), ...redefined].map(
-    ({ database, table }) => `${database}.${table}`,
-  );
-}
-
-/** Returns DATABASE.TABLE names. `source` connects to the primary or to its clone. `laterTexts` are the primary's, if they were read after the clone's snapshot. */
+/** Returns DATABASE.TABLE and DATABASE.TABLE.COLUMN names. `source` connects to the primary or to its clone. `laterTexts` are the primary's, if they were read after the clone's snapshot. */
 async function findUniqueTables(
   member: MemberSpec,
   source: Pick<MariadbPool, "query">,
@@ -61,27 +50,31 @@ async function findUniqueTables(
   signal: AbortSignal,
 ): Promise<string[]> {
   const { memberDirectory } = member;
-  const { datadir } = mariadbLayout(memberDirectory);
+  const { datadir, identityFile } = mariadbLayout(memberDirectory);
   if (member.hasUserDatabases !== true || (await fileSize(datadir)) === null) return [];
   const query = rowQueryOf(source, signal);
   const texts = orThrow(await readStoredTexts(source, signal));
-  const listed = await readListedTables(datadir);
-  // The comparison cannot cover these tables, so equal rows elsewhere prove nothing about them.
-  const inherited = inheritedTablesAfter(texts, laterTexts).filter((name) => !listed.former.includes(name));
-  if (await matchesTimelineOf(datadir, query)) return inherited;
+  const seen = await readSeenColumns(datadir);
+  const inherited = inheritedColumnsOf(texts, laterTexts);
+  // Equal rows prove nothing about a column that this member did not know of.
+  if (await matchesTimelineOf(datadir, query))
+    return unacceptedColumns(
+      inherited.filter((name) => !seen.includes(name)),
+      member.expendable,
+    );
+  const { dependent } = await listDependentColumns(query);
+  const isUnsearched = (await fileSize(identityFile)) !== null && (await readCheckpoint(datadir)) === null;
   const names = [
-    ...inherited,
-    ...(await findRecomputedTables(datadir, query)),
+    ...unacceptedColumns([...seen, ...inherited, ...dependent], member.expendable),
+    ...(isUnsearched ? [UNSEARCHED] : []),
     ...differingTablesOf(laterTexts ?? texts),
     ...(await readPeersDifferingTables(member, signal)),
     ...(await readDifferingTables(memberDirectory)),
-    ...listed.generated,
-    ...listed.former,
   ];
   return [...new Set(names)].toSorted();
 }
 
-/** Records the timeline and the tables at risk in a loaded clone whose binlog has been reset, and returns the tables for `keepUniqueValues`. */
+/** Records the timeline and the dependent columns in a loaded clone whose binlog has been reset, and returns the tables for `keepUniqueValues`. */
 export async function checkLoadedClone(
   member: MemberSpec,
   stagingDirectory: string,
@@ -92,7 +85,7 @@ export async function checkLoadedClone(
   try {
     await recordClonedTimeline(stagingDirectory, rowQueryOf(clone, signal));
     if (member.hasUserDatabases === true)
-      await writeFirstCheckpoint(stagingDirectory, rowQueryOf(clone, signal));
+      await searchLoadedClone(stagingDirectory, rowQueryOf(clone, signal));
     return done(await findUniqueTables(member, clone, laterTexts, signal));
   } catch (cause) {
     if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };
@@ -110,7 +103,7 @@ export async function findUniqueValues(
     findUniqueTables(member, connections, null, deadline),
   );
   // The clone inherits the tables that the primary has yet to find.
-  const known = tables.filter((name) => name !== UNKNOWN_TABLES);
+  const known = tables.filter((name) => name !== UNKNOWN_COLUMNS);
   const directory = mariadbLayout(member.memberDirectory).datadir;
   return tables.length === 0
     ? null

@@ -14,7 +14,6 @@ import {
   isMariadbStandby,
 } from "../status/member.ts";
 import { isApplierStopped } from "../status/problems.ts";
-import { ensureCheckpoint } from "../status/redefined-tables.ts";
 import { requireCredentials, writeReplicationSource } from "../config/managed-files.ts";
 import { type ActionContext, currentProof, waitForStatus } from "./action-context.ts";
 import { followStatements } from "../config/settings.ts";
@@ -60,7 +59,6 @@ export async function followMariadbSource(
     );
   const what = source === null ? "has no replication source" : `replicates from ${source.name}`;
   if ((await mariadbPid(member)) === null) {
-    if (source !== null) await ensureCheckpoint(member, "stopped");
     const written = await writeReplicationSource(member, source);
     if (written.kind !== "done") return written;
     return done({ what: `configured for the next start: ${what}`, timeline: 0, position: 0 });
@@ -130,7 +128,6 @@ async function switchSource(
       describeMemberData(member),
       "reseed this member",
     );
-  await ensureCheckpoint(member, "running");
   const asAcknowledging = await streamFrom(context, source, true);
   if (asAcknowledging.kind !== "done" || asAcknowledging.value === "streams")
     return mapOutcome(asAcknowledging, () => "");

@@ -45,7 +45,6 @@ import { hasDiverged } from "../status/replica-position.ts";
 import { writeReplicationSource } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
 import { lacksOwnTransactions, readSourceGtids } from "./own-transactions.ts";
-import { ensureCheckpoint } from "../status/redefined-tables.ts";
 
 interface SourceStatus {
   readonly system: string;
@@ -241,7 +240,6 @@ export async function rewindMariadb(
     });
   }
   await writeClusterIdentity(datadir, recovered.value);
-  await ensureCheckpoint(member, "stopped");
   const written = await writeReplicationSource(member, source);
   if (written.kind !== "done") return written;
   await removeTree(rewindMarker);

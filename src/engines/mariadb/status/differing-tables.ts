@@ -17,7 +17,7 @@ import {
   type StoredTexts,
   storeUnloggedLines,
 } from "../replication/stored-texts.ts";
-import { UNKNOWN_TABLES } from "./formerly-generated.ts";
+import { UNKNOWN_COLUMNS } from "../generated-columns/seen-columns.ts";
 import { readRecordedTables } from "./recorded-differences.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
 
@@ -71,7 +71,7 @@ export const readDifferingTables = async (memberDirectory: string): Promise<stri
 
 /** Leaves out the placeholder that a notice can have, which no comparison could find equal. */
 export const differingTablesOf = (texts: StoredTexts): string[] =>
-  storedLines(texts, DIFFERING_TABLES).filter((name) => name !== UNKNOWN_TABLES);
+  storedLines(texts, DIFFERING_TABLES).filter((name) => name !== UNKNOWN_COLUMNS);
 
 /** Runs until `signal` aborts. The next round repeats what fails, and the member's problems report a disk or a server that keeps failing. */
 export async function publishDifferingTables(

@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { isDiskError } from "../../../platform/runtime/files/disk-failure.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
-import type { TableResult } from "./uncompared-tables.ts";
+
+/** "partial" means that a range changed or a query failed, which the next pass may get past. */
+export type TableResult = "complete" | "partial" | "unsupported";
 
 const FILE = "outlast.matched";
 /** Two sites can be promoted with the same timeline number, if the first one fails before it has replicated anything. */
@@ -28,7 +30,7 @@ export const recordClonedTimeline = async (stagingDirectory: string, clone: Mari
   await record(stagingDirectory, await readTimeline(clone));
 
 /** For a file that the next pass writes again. The member reports a disk that is full or failing, and its data directory is missing while it is being replaced. */
-export function leaveForNextPass(cause: NodeJS.ErrnoException): false {
+function leaveForNextPass(cause: NodeJS.ErrnoException): false {
   if (cause.code !== "ENOENT" && !isDiskError(cause)) throw cause;
   return false;
 }

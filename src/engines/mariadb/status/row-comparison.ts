@@ -16,7 +16,6 @@ import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { MemberAddress, MemberSpec } from "../../contracts/engine.ts";
-import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";
@@ -29,44 +28,29 @@ import {
   comparedTableOf,
   type ComparedTable,
   hasGeneratedColumns,
-  invalidDateQuery,
   nameOf,
   openQuery,
   type RowRange,
   type TableName,
+  USER_TABLES_SQL,
   withoutGeneratedColumns,
 } from "./row-ranges.ts";
-import {
-  type FormerlyGeneratedTables,
-  formerlyGeneratedTables,
-  inheritedTablesOf,
-  UNKNOWN_TABLES,
-} from "./formerly-generated.ts";
+import { type SiteSearch, siteSearch } from "../generated-columns/site-search.ts";
 import {
   differingTablesOf,
   noteUnreviewedTables,
   publishDifferingTables,
   unreviewedTableProblems,
 } from "./differing-tables.ts";
-import { sourceMatch } from "./matched-timeline.ts";
-import { originalTables } from "./original-tables.ts";
+import { sourceMatch, type TableResult } from "./matched-timeline.ts";
 import {
   type Differences,
   type DifferencesFile,
   differencesFile,
   isGeneratedOnly,
 } from "./recorded-differences.ts";
-import { checkpointFileOf } from "./redefined-tables.ts";
 import { readStoredTexts } from "../replication/stored-texts.ts";
-import {
-  LIST_MAX_MS,
-  withoutTimeLimit,
-  listTables,
-  nullIfQueryFailed,
-  watchPrimaryTables,
-} from "./table-listing.ts";
 import { listSomeNames } from "./unclonable-tables.ts";
-import { type TableResult, type UncomparedTables, uncomparedTables } from "./uncompared-tables.ts";
 
 export interface RowComparison extends AsyncDisposable {
   /** Returns what has been found, and compares with `leader` from now on. Null means that the member has no source. */
@@ -88,6 +72,9 @@ const RETRY_MS = 2_000;
 /** Such a query has taken a second. */
 const TIMED_OUT_RETRY_MS = 1_000 * PAUSE_FACTOR;
 const QUERY_MAX_MS = 5_000;
+const LIST_MAX_MS = 60_000;
+/** information_schema omits a table whose lock it does not get in time, so the server waits for longer than the agent. */
+const LIST_TABLES = `SET STATEMENT max_statement_time = 0, lock_wait_timeout = ${(2 * LIST_MAX_MS) / 1000} FOR ${USER_TABLES_SQL}`;
 /** A query holds a metadata lock, so it delays an ALTER TABLE by at most a second, and it never queues behind one. */
 const SESSION = "time_zone='+00:00', max_statement_time=1, lock_wait_timeout=0, sql_big_selects=1";
 const NO_SUCH_TABLE = 1146;
@@ -97,8 +84,7 @@ const STATEMENT_TIMED_OUT = 1969;
 interface Findings {
   readonly differences: Differences;
   readonly recorded: DifferencesFile;
-  readonly uncompared: UncomparedTables;
-  readonly formerlyGenerated: FormerlyGeneratedTables;
+  readonly columnSearch: SiteSearch;
 }
 
 const boundOf = (row: MariadbRow | undefined): RowRange["upTo"] =>
@@ -114,38 +100,21 @@ function errorNumberOf(cause: unknown): number | null {
 const queryWithin = async (pool: MariadbPool, text: string, limitMs: number, signal: AbortSignal) =>
   orThrow(await withTimeout(limitMs, signal, (deadline) => pool.query({ text, readOnly: true }, deadline)));
 
-const startUnloggedPool = (member: MemberSpec) =>
-  startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
-
-const originalTablesOf = ({ memberDirectory }: MemberSpec, query: MariadbRowQuery) =>
-  originalTables(mariadbLayout(memberDirectory).datadir, query, (names) =>
-    noteUnreviewedTables(memberDirectory, names),
-  );
-
-async function watchAsPrimary(
+/** If the notice cannot be written, the comparison reports that failure and the differences stay recorded. */
+async function noteDifferencesAsPrimary(
   member: MemberSpec,
-  findings: Findings,
-  wasReplica: boolean,
-  clock: Clock,
-  signal: AbortSignal,
+  { differences, recorded }: Findings,
 ): Promise<void> {
-  // If the notice cannot be written, the comparison reports that failure and the differences stay recorded.
-  await noteUnreviewedTables(member.memberDirectory, [...findings.differences.keys()]);
-  findings.differences.clear();
-  await findings.recorded.save();
-  await using unlogged = startUnloggedPool(member);
-  const list = (text: string) => queryWithin(unlogged, withoutTimeLimit(text), LIST_MAX_MS, signal);
-  await watchPrimaryTables(
-    { ...findings, originals: originalTablesOf(member, list), list, query: list, signal },
-    { unlogged, checkpointFile: checkpointFileOf(member.memberDirectory), wasReplica, clock },
-  );
+  await noteUnreviewedTables(member.memberDirectory, [...differences.keys()]);
+  differences.clear();
+  await recorded.save();
 }
 
 /** Runs until `signal` aborts. */
 async function compareRows(
   member: MemberSpec,
   source: MemberAddress,
-  { differences, recorded, uncompared, formerlyGenerated }: Findings,
+  { differences, recorded, columnSearch }: Findings,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -163,9 +132,6 @@ async function compareRows(
     const startedMs = clock.nowMs();
     return await query(replica, text, limitMs).finally(() => (workMs += clock.nowMs() - startedMs));
   }
-  const list = (text: string) => timedReplicaQuery(withoutTimeLimit(text), LIST_MAX_MS);
-  const listOrNull = (text: string) => list(text).catch(nullIfQueryFailed);
-  const originals = originalTablesOf(member, list);
   async function pause(atLeastMs = 0): Promise<void> {
     await clock.sleep(Math.max(atLeastMs, Math.min(PAUSE_MAX_MS, workMs * PAUSE_FACTOR)), signal);
     workMs = 0;
@@ -187,9 +153,7 @@ async function compareRows(
     const text = checksumQuery(range);
     const sumOf = ([row]: readonly MariadbRow[]) => BigInt(String(row?.["sum"]));
     const expected = sumOf(await query(primary, text));
-    const isCurrent = await hasCaughtUp();
-    uncompared.recordAttempt(isCurrent);
-    if (!isCurrent) return "lagging";
+    if (!(await hasCaughtUp())) return "lagging";
     const difference = expected - sumOf(await timedReplicaQuery(text));
     if (difference === 0n) return difference;
     return sumOf(await query(uncommitted, text)) === expected ? difference : "changing";
@@ -255,33 +219,19 @@ async function compareRows(
   const primaryTexts = async () =>
     orThrow(await withTimeout(QUERY_MAX_MS, signal, (deadline) => readStoredTexts(primary, deadline)));
 
-  /** Equal rows prove nothing if the primary may have other values than its predecessor. */
-  async function isListedByPrimary(name: string): Promise<boolean> {
-    return inheritedTablesOf(await primaryTexts()).some(
-      (listed) => listed === name || listed === UNKNOWN_TABLES,
-    );
-  }
-
   async function compareTable(name: TableName): Promise<void> {
     const table = comparedTableOf(name, await timedReplicaQuery(columnsQuery(name)));
     if (table.columns.length === 0) return; // It has been dropped, or DDL has locked it.
     const ordinaryResult = await compareColumns(withoutGeneratedColumns(table));
     const result = hasGeneratedColumns(table) ? await compareColumns(table) : ordinaryResult;
     if (signal.aborted) return;
-    uncompared.recordTable(nameOf(table), result);
     if (!differences.has(nameOf(table)))
       match.recordTable(nameOf(table), ordinaryResult === "partial" ? ordinaryResult : result);
-    if (result === "complete") {
-      if (!differences.has(nameOf(table))) await originals.recordCompared(nameOf(table));
-      if (formerlyGenerated.isFormer(nameOf(table)) && (await isListedByPrimary(nameOf(table)))) return;
-      await formerlyGenerated.update(listOrNull, { compared: nameOf(table) });
-    } else if (hasGeneratedColumns(table) && uncompared.names().includes(nameOf(table)))
-      await formerlyGenerated.update(listOrNull, { atRisk: [nameOf(table)] });
   }
 
   async function recordMatch(tables: readonly TableName[]): Promise<void> {
-    const isCovered = uncompared.isListed() && uncompared.names().length === 0 && formerlyGenerated.isEmpty();
-    if (!isCovered || differences.size > 0 || signal.aborted) return;
+    // The comparison does not cover every table that a dependent column has been in.
+    if (!(await columnSearch.isClear()) || differences.size > 0 || signal.aborted) return;
     await match.endPass(tables.map(nameOf), differingTablesOf(await primaryTexts()), (text) =>
       query(primary, text),
     );
@@ -291,12 +241,6 @@ async function compareRows(
   async function endOfLastRange(table: ComparedTable, after: RowRange["after"]): Promise<RowRange["upTo"]> {
     if (!hasGeneratedColumns(table) || table.key.length === 0) return null;
     return boundOf((await timedReplicaQuery(boundQuery(table, after, 1, "DESC")))[0]);
-  }
-
-  /** A column that uses no setting has the same values everywhere, as long as its dates are valid. */
-  async function mayDifferIn(range: RowRange): Promise<boolean> {
-    const dates = hasGeneratedColumns(range.table) ? uncompared.decisiveDates(nameOf(range.table)) : [];
-    return dates.length === 0 || (await timedReplicaQuery(invalidDateQuery(range, dates))).length > 0;
   }
 
   async function compareColumns(table: ComparedTable): Promise<TableResult> {
@@ -313,13 +257,12 @@ async function compareRows(
         const range = { table, after, upTo: upTo ?? (await endOfLastRange(table, after)) };
         const outcome = await compareRange(range);
         const isCompared = outcome !== "lagging";
-        if (outcome === "changing" && (await mayDifferIn(range))) result = "partial";
+        if (outcome === "changing") result = "partial";
         await pause(isCompared ? 0 : RETRY_MS);
         if (isCompared && upTo === null) return result;
         if (isCompared) after = upTo;
       } catch (cause) {
         const errorNumber = errorNumberOf(cause);
-        if (errorNumber === null) uncompared.recordAttempt(false);
         await pause(errorNumber === null ? RETRY_MS : 0);
         if (errorNumber === STATEMENT_TIMED_OUT && isDivisible && rows > 1) rows = Math.ceil(rows / 10);
         else if (errorNumber !== null) return "partial"; // for example, the table is locked or has just been altered
@@ -330,14 +273,8 @@ async function compareRows(
 
   while (!signal.aborted) {
     try {
-      const { compared } = await listTables({
-        uncompared,
-        formerlyGenerated,
-        originals,
-        list,
-        query: (text) => query(replica, text),
-        signal,
-      });
+      const rows = await timedReplicaQuery(LIST_TABLES, LIST_MAX_MS);
+      const compared = rows.map(({ db, name }) => ({ db: String(db), name: String(name) }));
       for (const table of compared) await compareTable(table);
       await recordMatch(compared);
       for (
@@ -357,11 +294,9 @@ async function compareRows(
 export function startRowComparison(member: MemberSpec, clock: Clock): RowComparison {
   const differences: Differences = new Map();
   const recorded = differencesFile(member.memberDirectory, differences);
-  const uncompared = uncomparedTables();
-  const formerlyGenerated = formerlyGeneratedTables(member, uncompared);
+  const columnSearch = siteSearch(member, clock);
   let current: { readonly leader: string | null; readonly stop: AbortController } | null = null;
   let running = Promise.resolve();
-  let hasFollowed = false;
   let failure: string | null = null;
 
   const recordFailure = (cause: Error) => void (failure = cause.message);
@@ -374,15 +309,14 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
     running = running
       .then(async () => {
         failure = null;
-        const findings = { differences, recorded, uncompared, formerlyGenerated };
-        const isPromoted = hasFollowed;
-        if (source !== undefined) hasFollowed = leader !== member.name;
+        const findings = { differences, recorded, columnSearch };
         if (source === undefined) return;
-        await using unlogged = startUnloggedPool(member);
+        await using unlogged = startMariadbAgentPool(member, 1, `${SESSION}, sql_log_bin=0`);
         const tasks = [
+          columnSearch.run(leader === member.name, stop.signal),
           publishDifferingTables(member.memberDirectory, unlogged, clock, stop.signal),
           leader === member.name
-            ? watchAsPrimary(member, findings, isPromoted, clock, stop.signal)
+            ? noteDifferencesAsPrimary(member, findings)
             : compareRows(member, source, findings, clock, stop.signal),
         ];
         await Promise.all(tasks.map((task) => task.catch(recordFailure)));
@@ -413,9 +347,8 @@ export function startRowComparison(member: MemberSpec, clock: Clock): RowCompari
       return [
         ...(diverged.length === 0 ? [] : [differenceProblem(diverged)]),
         ...(await unreviewedTableProblems(member, leader === member.name ? [...differences.keys()] : [])),
-        ...(leader === member.name ? [] : uncompared.problems(member.name)),
         ...recorded.problems(),
-        ...formerlyGenerated.problems(leader === member.name),
+        ...(await columnSearch.problems()),
         ...(failure === null ? [] : [failureProblem(failure)]),
       ];
     },

@@ -31,9 +31,9 @@ export interface RowRange {
 }
 
 /** Only InnoDB tables are compared, because reading a table of another engine would block its writers. */
-export const USER_TABLES_SQL = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, ENGINE = 'InnoDB' AS isCompared FROM information_schema.TABLES
+export const USER_TABLES_SQL = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name FROM information_schema.TABLES
 WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema', 'outlast')
-  AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2`;
+  AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND ENGINE = 'InnoDB' ORDER BY 1, 2`;
 
 const NUMBER = /^(?:(?:tiny|small|medium|big)?int|decimal)$/;
 const STRING = /^(?:var)?(?:char|binary)$/;
@@ -113,16 +113,6 @@ export function boundQuery(
     key.length === 0 ? "" : `ORDER BY ${key.map(({ name }) => `${name} ${direction}`).join(", ")}`;
   return `SELECT SQL_NO_CACHE JSON_ARRAY(${key.map(literalExpression).join(", ")}) AS bound
 ${rowsOf({ table, after, upTo: null })} ${order} LIMIT 1 OFFSET ${count - 1}`;
-}
-
-/** Returns a row if one of the columns holds a date that the calendar lacks, such as 2026-02-31 or 0000-00-00. */
-export function invalidDateQuery(range: RowRange, columns: readonly string[]): string {
-  const conditions = columns
-    .map(quoteMariadbIdentifier)
-    .map(
-      (name) => `NOT (${name} <=> NULL) AND (DAY(${name}) BETWEEN 1 AND DAY(LAST_DAY(${name}))) IS NOT TRUE`,
-    );
-  return `SELECT SQL_NO_CACHE 1 ${rowsOf(range)} AND (${conditions.join(" OR ")}) LIMIT 1`;
 }
 
 /**

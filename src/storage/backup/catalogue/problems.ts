@@ -124,7 +124,7 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Probl
       {
         code: "BINLOG_HAS_STATEMENTS",
         what: `since base backup ${backup.id}, the binlog has statements whose replay may give different rows; a restore names those that it cannot clear`,
-        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or alters a table with a stored generated column, or server restarts while no archiver ran",
+        next: "run 'outlast backup now'; if this recurs, look for a session whose binlog_format is not ROW, a table that is versioned by transaction ID, DDL that fills a column, adds AUTO_INCREMENT or redefines a column while no archiver ran, or server restarts while none ran",
       },
     ];
   if (!hasAfterBackup("lastTimeZoneStatement")) return [];
@@ -141,7 +141,10 @@ export function statementChangeProblems(records: readonly BackupRecord[]): Probl
   ];
 }
 
-/** Reports a problem if a restore to the latest point would compute stored generated values again that depend on the writer's settings. */
+const GENERATED_COLUMN_REMEDY =
+  "make the column a virtual or an ordinary one, or list \"column DATABASE.TABLE.NAME\" as expendable and restart the scheduler (docs/reference/engine-limits.md#stored-generated-columns); then run 'outlast backup now'";
+
+/** Reports a problem if a restore to the latest point would compute a stored generated column again that may depend on the writer's settings. */
 export function generatedWriteProblems(records: readonly BackupRecord[]): Problem[] {
   const marked = records.filter(({ generatedTable }) => generatedTable !== undefined);
   const unlisted = records.filter(({ storedTables }) => storedTables === UNLISTED_TABLES);
@@ -151,8 +154,8 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Proble
     return [
       {
         code: "GENERATED_VALUES_DIFFER",
-        what: `base backup ${backup.id} is a dump, and loading it may give a stored generated column of ${backup.generatedTable} other values; a restore checks each column`,
-        next: "allow physical backups (docs/how-to/backup.md#mariadb), or make the column an ordinary one; then run 'outlast backup now'",
+        what: `base backup ${backup.id} is a dump, and loading it may give stored generated columns other values, such as in ${backup.generatedTable}; a restore checks each column`,
+        next: GENERATED_COLUMN_REMEDY,
       },
     ];
   const last = marked
@@ -165,8 +168,8 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Proble
   return [
     {
       code: "GENERATED_VALUES_DIFFER",
-      what: `since base backup ${backup.id}, the binlog has writes whose replay may give stored generated columns other values, most recently to ${last.generatedTable}; a restore checks each column`,
-      next: "if such a column depends on a session setting, as one with a TIMESTAMP, a division, a regular expression or an invalid date does, make it a virtual or an ordinary one (docs/reference/engine-limits.md#stored-generated-columns); then run 'outlast backup now'",
+      what: `since base backup ${backup.id}, the source has had a stored generated column that may depend on a session setting, so a replay is unverified: ${last.generatedTable}`,
+      next: GENERATED_COLUMN_REMEDY,
     },
   ];
 }
@@ -181,7 +184,7 @@ function unlistedTableProblems(records: readonly BackupRecord[], backup: BackupR
   return [
     {
       code: "GENERATED_VALUES_DIFFER",
-      what: "the archiver has not yet listed the source's stored generated columns, so it is unknown whether a replay may change any; a restore checks each column",
+      what: "the archiver has not yet listed the source's stored generated columns, so it is unknown whether a replay may change any",
       next: "wait for two more batches; if this stays, check that the backup account can read information_schema.COLUMNS within ten minutes",
     },
   ];

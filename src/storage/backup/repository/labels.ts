@@ -64,6 +64,9 @@ export function recordToLabels(
     ...(record.generatedTable === undefined
       ? []
       : [`generatedTable=${Buffer.from(record.generatedTable).toString("base64url")}`]),
+    ...(record.expendable === undefined
+      ? []
+      : [`expendable=${Buffer.from(record.expendable.join("\n")).toString("base64url")}`]),
     ...(record.parts == null ? [] : [`parts=${record.parts.join(PART_SEPARATOR)}`]),
     ...(record.branch == null ? [] : [`branch=${formatBranch(record.branch)}`]),
   ];
@@ -114,6 +117,7 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
     ...presentFields(OMITTED_NUMBER_FIELDS, Number),
     ...presentFields(OMITTED_TEXT_FIELDS, String),
     ...presentFields(["generatedTable"], (text) => Buffer.from(text, "base64url").toString()),
+    ...presentFields(["expendable"], (text) => Buffer.from(text, "base64url").toString().split("\n")),
     ...presentFields(["verifiesByDefault"], () => true as const),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,

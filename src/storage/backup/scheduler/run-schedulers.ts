@@ -93,6 +93,7 @@ export async function runBackupSchedulers(
         workload,
         // The members of a group share the repository, so only the first reads its data.
         rules: index === 0 ? rules : { ...rules, verifiesData: false },
+        expendable: options.expendable ?? selection.backup?.expendable ?? [],
         ...(isLocalSource ? { isServing } : {}),
         directory: directoryOf(workload),
         clock,

@@ -37,6 +37,8 @@ export interface BackupSchedulerTask extends BackupContext {
   readonly url: TargetUrl;
   readonly workload: string;
   readonly rules: BackupScheduleRules & VerificationRules;
+  /** As in `BackupSpec`. */
+  readonly expendable?: readonly string[];
   /** If present, backups are taken only while it returns true (local-site.ts). */
   readonly isServing?: () => Promise<boolean>;
   /** The spool directory for log data that is not archived yet. */

@@ -3,8 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
 import type { BackupRepository } from "../../../../src/engines/backup/repository-contract.ts";
-import { isChangedByLoad } from "../../../../src/engines/mariadb/backup/base/load-forecast.ts";
-import { listStoredColumns } from "../../../../src/engines/mariadb/backup/base/stored-columns.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { dumpLines } from "../../../../src/engines/mariadb/backup/restore/dump-lines.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
@@ -35,9 +33,11 @@ test("a stored column that depends on the time zone through a virtual one is rep
     problems.map(({ code, what }) => [code, /`shop`\S+/.exec(what)?.[0]]),
     [["GENERATED_VALUES_DIFFER", "`shop`.`tokyo`.`x`"]],
   );
-  assert.match(generatedWriteProblems(await rig.records("indirect"))[0]?.what ?? "", /`shop`.`tokyo`/);
+  assert.match(generatedWriteProblems(await rig.records("indirect"))[0]?.what ?? "", /shop\.london\.x/);
+  await rig.take(server, "indirect", ["column shop.london.x"]);
+  assert.match(generatedWriteProblems(await rig.records("indirect"))[0]?.what ?? "", /shop\.tokyo\.x/);
   await server.sql("DROP TABLE shop.tokyo");
-  await rig.take(server, "indirect");
+  await rig.take(server, "indirect", ["column shop.london.x"]);
   assert.deepEqual(generatedWriteProblems(await rig.records("indirect")), []);
 });
 
@@ -87,11 +87,6 @@ test("exactly the stored divisions that a load changes are reported", async () =
       .sort(),
     different.map((name) => `${name} GENERATED_VALUES_DIFFER failing`).sort(),
   );
-  const forecast: string[] = [];
-  for (const column of await listStoredColumns(server.sql))
-    if (await isChangedByLoad({ ...column, isVersioned: column.table === "history" }, server.sql, server.sql))
-      forecast.push(column.table);
-  assert.deepEqual(forecast.sort(), different.sort());
   const task = { ...rig.task(server, "divisions"), driver, clock, choice: choiceOf(backup), queries: [] };
   await assert.rejects(
     restoreAndVerify({ ...task, directory: await rig.newDirectory(), isRestoreTest: true }),

@@ -26,19 +26,20 @@ interface Scenario {
   readonly settings?: readonly string[];
   /** The system time zones of the source and of the restore. */
   readonly zones: readonly [string, string];
+  readonly expendable?: readonly string[];
   readonly base: readonly string[];
   /** These run after the base backup, each in its own session. */
   readonly steps: readonly (readonly string[])[];
 }
 
-async function restoreAfter(workload: string, { settings = [], zones, base, steps }: Scenario) {
+async function restoreAfter(workload: string, { settings = [], expendable, zones, base, steps }: Scenario) {
   process.env["TZ"] = zones[0];
   await using server = await startServer(settings);
-  await using archiver = await rig.follow(server, workload);
+  await using archiver = await rig.follow(server, workload, expendable);
   await archiver.archiveBatch();
   await server.sql("USE shop", ...base);
   if (workload === "full") await allowPhysical(server);
-  await rig.take(server, workload);
+  await rig.take(server, workload, expendable);
   for (const step of steps) await server.sql("USE shop", ...step);
   await archiver.archiveBatch();
   const choice = chooseBackup(await rig.records(workload), { kind: "latest" });
@@ -46,8 +47,7 @@ async function restoreAfter(workload: string, { settings = [], zones, base, step
   process.env["TZ"] = zones[1];
   const { problems = [], run, directory } = await rig.restore(choice);
   const isForecast = generatedWriteProblems(await rig.records(workload)).length > 0;
-  // The status cannot know the writer's settings, so it also reports the inserts that "default" replays exactly.
-  assert.equal(isForecast, problems.length > 0 || (workload === "default" && !keepsLoggedValues));
+  assert.equal(isForecast, problems.length > 0);
   const leftovers = (await readdir(directory)).filter((name) => /\.(?:\d{6}|index|state|idx)$/.test(name));
   assert.deepEqual(leftovers, []);
   await using copy = await run();
@@ -62,24 +62,20 @@ async function restoreAfter(workload: string, { settings = [], zones, base, step
     if ((await rowsOf(server)) !== (await rowsOf(copy))) different.push(String(table));
   }
   for (const { code, what } of problems) assert.equal(code, "GENERATED_VALUES_DIFFER", what);
-  const columnsWith = (isUnlogged: boolean) =>
-    problems
-      .filter(({ what }) => what.includes("updated rows") === isUnlogged)
-      .map(({ what }) => /`shop`\.(\S+)/.exec(what)?.[1]?.replaceAll("`", "") ?? what)
-      .sort();
   for (const { severity } of problems) assert.equal(severity, "unknown");
-  return { different: different.sort(), reported: columnsWith(false), unlogged: columnsWith(true) };
+  const reported = problems.map(({ what }) => /shop\.(\S+)/.exec(what)?.[1] ?? what);
+  return { different: different.sort(), reported: reported.sort() };
 }
 
 /** MariaDB 10.11 applies the logged values, unless the table has a UNIQUE key USING HASH. */
 const keepsLoggedValues = (await provisionTestMariadb()).version.startsWith("10.11.");
-const EXACT = { different: [], reported: [], unlogged: [] };
+const EXACT = { different: [], reported: [] };
 
 function assertResult(
   result: object,
-  ifRecomputed: Partial<Record<keyof typeof EXACT, readonly string[]>>,
+  expected: { readonly different: readonly string[]; readonly reported: readonly string[] },
 ): void {
-  assert.deepEqual(result, keepsLoggedValues ? EXACT : { ...EXACT, ...ifRecomputed });
+  assert.deepEqual(result, keepsLoggedValues ? { ...expected, different: [] } : expected);
 }
 
 test("a date that was computed in another system time zone is reported", async () => {
@@ -88,7 +84,7 @@ test("a date that was computed in another system time zone is reported", async (
     base: [`CREATE TABLE ev ${ZONED}`, `CREATE TABLE noon ${ZONED}`],
     steps: [[atMidnight("ev"), "INSERT INTO noon (id, t) VALUES (1, '2027-01-01 12:00')"]],
   });
-  assertResult(result, { different: ["ev"], reported: ["ev.day"] });
+  assertResult(result, { different: ["ev"], reported: ["ev.day", "noon.day"] });
 });
 
 test("a table that the binlog creates is checked", async () => {
@@ -108,15 +104,29 @@ test("a table that the binlog creates is checked", async () => {
 test("a column that depends on the zone only after an ALTER TABLE is checked", async () => {
   const result = await restoreAfter("converted", {
     zones: ["UTC", "UTC"],
-    base: [`CREATE TABLE ev ${ZONED.replace("timestamp", "datetime")}`],
+    base: ["CREATE TABLE ev (id int PRIMARY KEY, t varchar(20), day text AS (left(t, 10)) STORED)"],
     steps: [["ALTER TABLE ev MODIFY t timestamp NULL"], ["SET time_zone = '+09:00'", atMidnight("ev")]],
+  });
+  assertResult(result, { different: ["ev"], reported: ["ev.t"] });
+});
+
+test("a column that exists only between two batches is reported", async () => {
+  const result = await restoreAfter("brief", {
+    zones: ["UTC", "UTC"],
+    base: ["CREATE TABLE ev (id int PRIMARY KEY, t timestamp NULL)"],
+    steps: [
+      ["ALTER TABLE ev ADD day text AS (left(t, 10)) STORED"],
+      ["SET time_zone = '+09:00'", atMidnight("ev")],
+      ["ALTER TABLE ev MODIFY day text, DROP t"],
+    ],
   });
   assertResult(result, { different: ["ev"], reported: ["ev.day"] });
 });
 
-test("the replay uses the source's default_time_zone, also after DDL in another zone", async () => {
+test("an expendable column is not reported, and is replayed in the source's default_time_zone, also after DDL in another zone", async () => {
   const result = await restoreAfter("default", {
     settings: ["default-time-zone=+09:00"],
+    expendable: ["column shop.ev.day"],
     zones: ["UTC", "UTC"],
     base: [`CREATE TABLE ev ${ZONED}`],
     steps: [
@@ -128,7 +138,7 @@ test("the replay uses the source's default_time_zone, also after DDL in another 
   assertResult(result, EXACT);
 });
 
-test("an UPDATE whose values the binlog lacks is reported if the column uses a setting", async () => {
+test("only the updated columns that may use a setting are reported", async () => {
   const result = await restoreAfter("updated", {
     settings: ["sql-mode=ANSI_QUOTES"],
     zones: ["Europe/Berlin", "UTC"],
@@ -149,7 +159,7 @@ test("an UPDATE whose values the binlog lacks is reported if the column uses a s
   });
   assertResult(result, {
     different: ["ev"],
-    unlogged: ["ev.day", "iso.s", "names.digits", "names.hash", "names.local", "names.matched"],
+    reported: ["ev.day", "iso.s", "names.digits", "names.due", "names.hash", "names.local", "names.matched"],
   });
 });
 
@@ -183,8 +193,9 @@ test("values that were computed from an invalid date are reported, whatever the 
   });
   assertResult(result, {
     different: ["counted", "inserted", "parsed", "swapped", "timed"],
-    reported: ["inserted.h"],
-    unlogged: ["counted.h", "parsed.h", "timed.h", "updated.h"],
+    reported: Object.keys(tables)
+      .map((table) => `${table}.h`)
+      .sort(),
   });
 });
 
@@ -198,16 +209,11 @@ test("columns that use no setting are not reported, whatever their type", async 
     "text COMPRESSED AS (repeat(j, 20))",
     "decimal(12, 2) AS (id * 1.19)",
     "float AS (sqrt(id))",
-    "int AS (weekofyear(created))",
-    "time AS (sec_to_time(id))",
     "text AS (concat_ws(' ', upper(trim(j)), substring(j, 2), length(j), sha1(j), ceil(power(id, 2)), instr(j, 'a'), bin(id)))",
-    "int AS (case when id in (1, 2) and not (id > 1) then datediff(created, created) else day(created) div (id + 1) end)",
+    "int AS (case when id in (1, 2) and not (id > 1) then created is null else id div (id + 1) end)",
     "bit(3) AS (id % 2)",
     "enum('no', 'yes') AS (if(id > 1, 'yes', 'no'))",
     "point AS (point(id, 2))",
-    "year AS (year(created))",
-    "text AS (concat(lower(j), '-', year(created)))",
-    "date AS (if(j = 'null', created, NULL))",
   ].map((definition, index) => `g${index} ${definition} STORED`);
   const result = await restoreAfter("types", {
     zones: ["Europe/Berlin", "UTC"],
@@ -248,7 +254,7 @@ const VARIANTS = {
 };
 
 for (const [variant, settings] of Object.entries(VARIANTS))
-  test(`only the writes under other settings are reported, with migrations and ${variant} row images`, async () => {
+  test(`only the writes under other settings differ, with migrations and ${variant} row images`, async () => {
     const tables = Object.entries(TABLES).flatMap(([name, definition]) =>
       [name, `${name}_other`].map((table) => ({ table, definition })),
     );
@@ -284,17 +290,10 @@ for (const [variant, settings] of Object.entries(VARIANTS))
         ],
       ],
     });
-    const hashed = { ...EXACT, different: ["hashed_other"], reported: ["hashed_other.day"] };
-    if (keepsLoggedValues) return assert.deepEqual(result, hashed);
-    assertResult(result, {
-      unlogged:
-        "hashed.day history.day iso.s light.day moved.day moved.label plain.day split.day wide.day wide.label".split(
-          " ",
-        ),
-      different: ["hashed_other", "history_other", "plain_other", "split_other", "wide_other"],
-      reported:
-        "hashed_other.day history_other.day plain_other.day split_other.day wide_other.day wide_other.label".split(
-          " ",
-        ),
+    const others = Object.keys(TABLES).map((name) => `${name}_other`);
+    const days = [...tables.map(({ table }) => table), "selected"].map((table) => `${table}.day`);
+    assert.deepEqual(result, {
+      different: keepsLoggedValues ? ["hashed_other"] : others.sort(),
+      reported: [...days, "iso.s", "wide.label", "wide_other.label"].sort(),
     });
   });

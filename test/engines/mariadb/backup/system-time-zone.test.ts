@@ -60,7 +60,7 @@ async function restoreIn(zone: string, records: readonly BackupRecord[], source:
 async function archive(server: MysqlServer, workload: string, statements: readonly string[]) {
   await using archiver = await rig.follow(server, workload);
   await archiver.archiveBatch();
-  await rig.take(server, workload);
+  await rig.take(server, workload, ["column shop.f.local"]);
   await server.sql(...TABLES, ...statements);
   await archiver.archiveBatch();
   return await rig.records(workload);

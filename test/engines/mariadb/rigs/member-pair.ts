@@ -15,11 +15,16 @@ export const NO_STANDBY = { count: 0, members: [] };
 export const socketOf = ({ spec }: TestMember) => join(spec.memberDirectory, "socket", "mariadb.sock");
 export const sql = (member: TestMember, ...statements: string[]) => queryAsRoot(socketOf(member), statements);
 
-export async function startMemberPair(): Promise<[TestCluster, TestMember, TestMember]> {
+export async function startMemberPair(
+  expendable: readonly string[] = [],
+): Promise<[TestCluster, TestMember, TestMember]> {
   const engine = await loadLocalEngine("mariadb");
   const installed = expectDone(await engine.provision(null, AbortSignal.timeout(250_000)));
   const addresses = [21, 22].map((last) => `127.${NET}.8.${last}`);
-  const cluster = await startTestCluster(engine, installed, addresses, { hasUserDatabases: true });
+  const cluster = await startTestCluster(engine, installed, addresses, {
+    hasUserDatabases: true,
+    expendable,
+  });
   const [primary, replica] = cluster.members as [TestMember, TestMember];
   try {
     expectDone(await primary.perform({ kind: "acknowledge", acknowledgement: NO_STANDBY }));

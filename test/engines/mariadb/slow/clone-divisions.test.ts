@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { after, before, describe, test } from "node:test";
 import { systemClock } from "../../../../src/platform/runtime/clock.ts";
 import type { ReplicatedMemberSpec } from "../../../../src/engines/contracts/engine.ts";
-import { attachReplicatedMariadb } from "../../../../src/engines/mariadb/replication/actions.ts";
+import { attachReplicatedMariadb } from "../../../../src/engines/mariadb/replicated-member.ts";
 import { expectDone, type TestCluster, type TestMember } from "../../cluster.ts";
 import { loadLocalEngine } from "../../local-engine.ts";
 import { sql, startMemberPair, waitForReplica } from "../rigs/member-pair.ts";
@@ -32,7 +32,7 @@ describe("a MariaDB clone with stored divisions", () => {
   let cluster: TestCluster;
   let primary: TestMember;
   let replica: TestMember;
-  before(async () => void ([cluster, primary, replica] = await startMemberPair()));
+  before(async () => void ([cluster, primary, replica] = await startMemberPair(["column app.*"])));
   after(() => cluster?.[Symbol.asyncDispose]());
 
   /** Returns the columns that the result names. */

@@ -5,9 +5,9 @@ import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { recordChangedColumns } from "../../../../src/engines/mariadb/data/changed-columns.ts";
+import { readCheckpoint } from "../../../../src/engines/mariadb/generated-columns/search-checkpoint.ts";
+import { recordSeenColumns } from "../../../../src/engines/mariadb/generated-columns/seen-columns.ts";
 import { mariadbLayout } from "../../../../src/engines/mariadb/layout.ts";
-import { checkpointFileOf } from "../../../../src/engines/mariadb/status/redefined-tables.ts";
-import { invalidDateQuery } from "../../../../src/engines/mariadb/status/row-ranges.ts";
 import { expectDone, type TestCluster, type TestMember, waitUntilResponding } from "../../cluster.ts";
 import { waitForRow } from "../../targets/servers/mysql-server.ts";
 import { NO_STANDBY, socketOf, sql, startMemberPair, waitForReplica } from "../rigs/member-pair.ts";
@@ -16,6 +16,9 @@ const WITHIN_MS = 60_000;
 const QUOTIENT = "DECIMAL(30, 12) AS (a / 7)";
 const PRECISE = "SET div_precision_increment = 12";
 const rebuild = (table: string) => `ALTER TABLE app.${table} FORCE, ALGORITHM = COPY`;
+/** A list also has the expendable columns. */
+const readUnaccepted = async (file: string) =>
+  (await readFile(file, "utf8")).replace(/^former app\.(?:equal_stored|key).*\n/gm, "");
 
 describe("comparing a MariaDB replica's stored generated columns with the primary's", () => {
   let cluster: TestCluster;
@@ -34,7 +37,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     });
 
   before(async () => {
-    [cluster, primary, replica] = await startMemberPair();
+    [cluster, primary, replica] = await startMemberPair(["column app.equal_stored.*", "column app.key*"]);
     await sql(
       primary,
       `CREATE TABLE app.equal_stored (a INT PRIMARY KEY, s ${QUOTIENT} STORED, f FLOAT AS (a / 3) STORED, n INT AS (NULLIF(a, 1)) STORED,
@@ -83,45 +86,24 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     await reported();
   });
 
-  test("a changing range counts as uncompared only if it has an invalid date", async () => {
-    const table = { db: "app", name: "equal_dates", columns: [], key: [] };
-    await sql(primary, "CREATE TABLE app.equal_dates (d DATE, t DATETIME NOT NULL DEFAULT '2028-02-29')");
-    const found: string[] = [];
-    for (const column of ["d", "t"])
-      for (const date of ["2028-02-29", "0000-00-00", "2026-00-01", "2026-02-31"]) {
-        await sql(
-          primary,
-          "SET sql_mode = 'ALLOW_INVALID_DATES'",
-          `INSERT INTO app.equal_dates (${column}) VALUES ('${date}')`,
-        );
-        const text = invalidDateQuery({ table, after: null, upTo: null }, ["d", "t"]);
-        if ((await sql(primary, "SET sql_mode = 'STRICT_ALL_TABLES'", text)).length > 0) found.push(date);
-        await sql(primary, "DELETE FROM app.equal_dates");
-      }
-    assert.equal(found.join(), "0000-00-00,2026-00-01,2026-02-31,0000-00-00,2026-00-01,2026-02-31");
-  });
-
-  test("tables that cannot be compared are reported if a stored column uses a setting", async () => {
+  test("a column that may use a setting and is not expendable is reported, even after it is gone, until the operator removes the list", async () => {
     await sql(
       primary,
       `CREATE TABLE app.aria (a INT PRIMARY KEY, s ${QUOTIENT} STORED) ENGINE = Aria`,
       "CREATE TABLE app.equal_aria (a INT, s INT AS (a + 1) STORED) ENGINE = Aria",
-      "INSERT INTO app.keyless (a) SELECT 7 FROM app.seq_1_to_100000",
     );
-    const [problem] = await reported("GENERATED_VALUES_DIFFER aria keyless");
+    const [problem] = await reported("GENERATED_VALUES_DIFFER aria.s");
     assert.deepEqual([problem?.severity, problem?.promotion], ["unknown", undefined]);
-    // An ordinary column keeps its values, so the table stays reported until it has been compared.
     await sql(
       primary,
       "ALTER TABLE app.aria MODIFY s DECIMAL(30, 12)",
-      "DROP TABLE app.keyless",
-      // No pass sees this column.
+      // No listing sees this column.
       `CREATE TABLE app.brief (a INT PRIMARY KEY, s ${QUOTIENT} STORED) ENGINE = Aria`,
       "ALTER TABLE app.brief MODIFY s DECIMAL(30, 12)",
     );
-    const [former] = await reported("GENERATED_VALUES_DIFFER aria brief");
-    assert.match(former?.next ?? "", /reinitialise.*outlast\.uncompared/);
-    await sql(primary, "ALTER TABLE app.aria ENGINE = InnoDB", "ALTER TABLE app.brief ENGINE = InnoDB");
+    const [former] = await reported("GENERATED_VALUES_DIFFER aria.s brief.s");
+    assert.match(former?.next ?? "", /expendable: .*"column app\.brief\.s"/);
+    await rm(/remove (\S+),/.exec(former?.next ?? "")?.[1] ?? assert.fail("the remedy names no file"));
     await reported();
   });
 
@@ -137,14 +119,13 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     const { memberDirectory } = replica.spec;
     await cluster.until("the binlog has been searched", WITHIN_MS, async () => {
       await waitUntilResponding(replica);
-      return existsSync(checkpointFileOf(memberDirectory)) ? null : true;
+      return (await readCheckpoint(mariadbLayout(memberDirectory).datadir))?.isPrimary || null;
     });
-    const [problem] = await reported("GENERATED_VALUES_DIFFER late");
-    assert.match(problem?.next ?? "", /switch over/);
+    await reported("GENERATED_VALUES_DIFFER late.s");
     await waitForRow(
       socketOf(replica),
-      "SELECT text FROM outlast.kept WHERE name = 'formerly generated'",
-      "app.late",
+      "SELECT COUNT(*) FROM outlast.kept WHERE name = 'formerly generated' AND text LIKE '%app.late.s'",
+      "1",
     );
     await primary.stop();
     const reseed = async () =>
@@ -154,7 +135,7 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
     assert.ok(existsSync(join(aside, "data", "app", "late.MAD")), aside);
     assert.doesNotMatch(await reseed(), /moved to/);
     const inherited = join(mariadbLayout(primary.spec.memberDirectory).datadir, "outlast.uncompared");
-    assert.equal(await readFile(inherited, "utf8"), "former app.late\n");
+    assert.equal(await readUnaccepted(inherited), "former app.late.s\n");
   });
 
   test("equal rows do not clear a table on a clone while its source reports that table", async () => {
@@ -174,7 +155,10 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
       const { problems: found = [] } = await waitUntilResponding(clone);
       return found.some(({ code }) => code === "REPLICA_DIVERGED") ? found : null;
     });
-    assert.match(problems.find(({ code }) => code === "GENERATED_VALUES_DIFFER")?.what ?? "", /app\.late$/);
+    assert.match(
+      problems.find(({ code }) => code === "GENERATED_VALUES_DIFFER")?.what ?? "",
+      /app\.late\.s$/,
+    );
     await clone.stop();
     await rm(join(mariadbLayout(replica.spec.memberDirectory).datadir, "outlast.uncompared"));
     await reported();
@@ -182,16 +166,17 @@ describe("comparing a MariaDB replica's stored generated columns with the primar
 
   test("a clone inherits the tables that its source finds after the snapshot", async () => {
     const row = "outlast.kept WHERE name = 'formerly generated'";
-    await waitForRow(socketOf(replica), `SELECT COUNT(*) FROM ${row} AND text = ''`, "1");
+    await waitForRow(socketOf(replica), `SELECT COUNT(*) FROM ${row} AND text NOT LIKE '%app.late.s'`, "1");
     const { datadir } = mariadbLayout(primary.spec.memberDirectory);
     const cloned = primary.perform({ kind: "reseed", source: replica.spec }, 120_000);
     await cluster.until("the dump has ended", WITHIN_MS, async () => existsSync(`${datadir}.new`) || null);
+    await recordSeenColumns(mariadbLayout(replica.spec.memberDirectory).datadir, ["app.slow"]);
     await sql(
       replica,
       "SET sql_log_bin = 0",
       "REPLACE outlast.kept VALUES ('formerly generated', 'app.slow')",
     );
     expectDone(await cloned);
-    assert.equal(await readFile(join(datadir, "outlast.uncompared"), "utf8"), "former app.slow\n");
+    assert.equal(await readUnaccepted(join(datadir, "outlast.uncompared")), "former app.slow\n");
   });
 });

@@ -8,7 +8,7 @@ import { done, orThrow } from "../../../../src/core/outcome.ts";
 import type { RestoreInto } from "../../../../src/engines/contracts/engine.ts";
 import { writeUserConfig } from "../../../../src/engines/mariadb/config/managed-files.ts";
 import { withMaintenanceServer } from "../../../../src/engines/mariadb/data/maintenance-server.ts";
-import { attachReplicatedMariadb } from "../../../../src/engines/mariadb/replication/actions.ts";
+import { attachReplicatedMariadb } from "../../../../src/engines/mariadb/replicated-member.ts";
 import { mariadbSecuring } from "../../../../src/engines/mariadb/replication/securing.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";

@@ -1,14 +1,12 @@
 // Tests that a MariaDB clone keeps the data of a former primary exactly if the promoted site may lack some of its values.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
-import { tableKeyOf } from "../../../../src/engines/mariadb/backup/findings/watched-tables.ts";
 import { mariadbBinary } from "../../../../src/engines/mariadb/launch.ts";
-import { checkpointFileOf } from "../../../../src/engines/mariadb/status/redefined-tables.ts";
+import { readCheckpoint } from "../../../../src/engines/mariadb/generated-columns/search-checkpoint.ts";
 import { commandsFor } from "../../../docs/operations-guides.ts";
 import { NET } from "../../../support/loopback.ts";
 import {
@@ -25,6 +23,8 @@ import { NO_STANDBY, socketOf, sql, startMemberPair, waitForReplica } from "../r
 const WITHIN_MS = 60_000;
 const engine = await loadLocalEngine("mariadb");
 const dataFile = ({ spec }: TestMember, name: string) => join(spec.memberDirectory, "data", name);
+const hasSearchedAsPrimary = async (member: TestMember) =>
+  (await readCheckpoint(dataFile(member, "")))?.isPrimary || null;
 const dismiss = ({ spec }: TestMember) =>
   rm(`${spec.memberDirectory}-unreviewed-tables.txt`, { force: true });
 
@@ -50,8 +50,15 @@ describe("cloning a former MariaDB primary", () => {
 
   const problemOf = async (member: TestMember, code: string) =>
     (await waitUntilResponding(member)).problems?.find((problem) => problem.code === code) ?? null;
-  const uniqueValues = () =>
-    engine.replication?.findUniqueValues?.(replica.spec, primary.spec, AbortSignal.timeout(WITHIN_MS));
+  /** The remedy names every column. */
+  const reports = async (column: string) =>
+    (await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.next.includes(`"column ${column}"`) || null;
+  const uniqueValues = (expendable: readonly string[] = []) =>
+    engine.replication?.findUniqueValues?.(
+      { ...replica.spec, expendable },
+      primary.spec,
+      AbortSignal.timeout(WITHIN_MS),
+    );
   const published = (name: string, text: string) =>
     waitForRow(
       socketOf(primary),
@@ -62,16 +69,17 @@ describe("cloning a former MariaDB primary", () => {
   /** Leaves the former primary stopped. */
   async function failOver(): Promise<void> {
     await waitForReplica(cluster, primary, replica);
-    const checkpoint = checkpointFileOf(replica.spec.memberDirectory);
     await primary.stop();
     [primary, replica] = [replica, primary];
     expectDone(await primary.perform({ kind: "follow", source: null }));
     expectDone(await primary.perform({ kind: "promote", acknowledgement: NO_STANDBY }));
     await cluster.until("the promoted site has searched its binlog", WITHIN_MS, async () => {
       await waitUntilResponding(primary);
-      return !existsSync(checkpoint) || null;
+      return await hasSearchedAsPrimary(primary);
     });
-    await published("formerly generated", "");
+    const unsearched =
+      "SELECT COUNT(*) FROM outlast.kept WHERE name = 'formerly generated' AND text LIKE '%*.*%'";
+    await waitForRow(socketOf(primary), unsearched, "0");
   }
   async function startReplica(): Promise<void> {
     await replica.start("existing");
@@ -93,6 +101,12 @@ describe("cloning a former MariaDB primary", () => {
     await failOver();
     assert.equal(await uniqueValues(), null);
     assert.deepEqual(await clone(), NOTHING_KEPT);
+  });
+
+  test("keeps the data of a member that was never searched", async () => {
+    await failOver();
+    await rm(dataFile(replica, "outlast.examined"));
+    assert.match((await clone()).notice ?? "", /never searched/);
   });
 
   test("keeps rows that the promoted site was known to lack, and that site reports them until they are dismissed", async () => {
@@ -144,15 +158,15 @@ describe("cloning a former MariaDB primary", () => {
     assert.deepEqual(await clone(), NOTHING_KEPT);
   });
 
-  test("keeps nothing once the comparison has found the generated values equal", async () => {
+  test("keeps nothing once the plan accepts the column", async () => {
     await failOver();
     assert.notEqual(await uniqueValues(), null);
     const divergentFile = join(replica.spec.memberDirectory, "divergent.txt");
     expectDone(await replica.perform({ kind: "rewind", source: primary.spec, divergentFile }, 120_000));
     assert.notEqual(await uniqueValues(), null);
     await startReplica();
-    await cluster.until("a pass has ended", WITHIN_MS, async () => (await uniqueValues()) === null || null);
-    assert.deepEqual(await clone(), NOTHING_KEPT);
+    assert.equal(await uniqueValues(["column app.shares.s"]), null);
+    assert.notEqual(await uniqueValues(["column app.other.s"]), null);
   });
 
   test("keeps generated values that the promoted site has since made ordinary ones", async () => {
@@ -170,17 +184,9 @@ describe("cloning a former MariaDB primary", () => {
     await sql(primary, "CREATE TABLE app.early (a INT, s CHAR(40) AS (a / 7) STORED) ENGINE = Aria");
     await replica.stop();
     expectDone(await replica.perform({ kind: "reseed", source: primary.spec }, 120_000));
-    const key = tableKeyOf({ database: "app", table: "early" });
-    const checkpoint = await readFile(checkpointFileOf(replica.spec.memberDirectory), "utf8");
-    assert.match(checkpoint, new RegExp(`^[1-9]\\d* running ${key}\n$`));
     await sql(primary, "ALTER TABLE app.early MODIFY s CHAR(40)");
     await startReplica();
-    await cluster.until(
-      "it reports the table",
-      WITHIN_MS,
-      async () =>
-        /app\.early/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.what ?? "") || null,
-    );
+    await cluster.until("it reports the table", WITHIN_MS, () => reports("app.early.s"));
     await sql(primary, "DROP TABLE app.early");
     await clone();
   });
@@ -196,11 +202,7 @@ describe("cloning a former MariaDB primary", () => {
     const divergentFile = join(replica.spec.memberDirectory, "divergent-late.txt");
     expectDone(await replica.perform({ kind: "rewind", source: primary.spec, divergentFile }, 120_000));
     await startReplica();
-    await cluster.until(
-      "it reports the table",
-      WITHIN_MS,
-      async () => /app\.late/.test((await problemOf(replica, "GENERATED_VALUES_DIFFER"))?.what ?? "") || null,
-    );
+    await cluster.until("it reports the table", WITHIN_MS, () => reports("app.late.s"));
     assert.match((await clone()).notice ?? "", /app\.late/);
     await sql(primary, "DROP TABLE app.late");
     await clone();
@@ -216,13 +218,8 @@ describe("cloning a former MariaDB primary", () => {
     await sql(primary, "ALTER TABLE app.rebuilt MODIFY a BIGINT", "ALTER TABLE app.harmless MODIFY a BIGINT");
     const divergentFile = join(replica.spec.memberDirectory, "divergent-rebuilt.txt");
     expectDone(await replica.perform({ kind: "rewind", source: primary.spec, divergentFile }, 120_000));
-    assert.ok(existsSync(dataFile(replica, "outlast.original")));
     await startReplica();
-    await cluster.until("every table has been compared or reported", WITHIN_MS, async () => {
-      await waitUntilResponding(replica);
-      return !existsSync(dataFile(replica, "outlast.original")) || null;
-    });
-    assert.match((await problemOf(replica, "DIVERGENT_WRITES_UNREVIEWED"))?.what ?? "", /had: app\.rebuilt$/);
+    await cluster.until("it reports the table", WITHIN_MS, () => reports("app.rebuilt.s"));
     await sql(primary, "DROP TABLE app.rebuilt, app.compared");
     await clone();
     await published("differing tables", "");
@@ -320,7 +317,7 @@ describe("a former MariaDB primary that was down during two promotions", () => {
     expectDone(await third.perform({ kind: "promote", acknowledgement: NO_STANDBY }));
     await cluster.until("the search has ended", WITHIN_MS, async () => {
       await waitUntilResponding(third);
-      return !existsSync(checkpointFileOf(third.spec.memberDirectory)) || null;
+      return await hasSearchedAsPrimary(third);
     });
     // The comparison may have been quick.
     await dismiss(third);

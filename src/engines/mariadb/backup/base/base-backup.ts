@@ -3,6 +3,8 @@ import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import type { BaseBackupTask } from "../../../backup/contract.ts";
+import { listDependentColumns } from "../../generated-columns/dependent-columns.ts";
+import { unacceptedColumns } from "../../generated-columns/setting-free.ts";
 import { DUMP_FILE, type StoredMariadbBackup, storeDump } from "./dump.ts";
 import { PHYSICAL_BACKUP_FILE, storePhysicalBackup } from "./physical.ts";
 import { checkPhysicalBackupAccess } from "./physical-access.ts";
@@ -12,7 +14,7 @@ import { readSystemTimeZone } from "../system-time-zone.ts";
 import { refuseUnrestorableTables, tablesNeedingPlugins } from "./unsupported-tables.ts";
 
 export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRecord> {
-  const { repository, workload, id, name, signal, progress } = task;
+  const { repository, workload, id, name, signal, progress, expendable = [] } = task;
   await using source = await openMariadbBackupSource(task);
   const { displayName, version, binlog, binlogProblem } = source;
   if (binlogProblem !== null)
@@ -22,7 +24,8 @@ export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRec
   const startedMs = clock.nowMs();
   const settings = await readServerSettings(source.query);
   const systemTimeZone = await readSystemTimeZone(source.query);
-  const { at, since, position, bytes, snapshot, file, generatedTable } = await storeBackup(source, task);
+  const { at, since, position, bytes, snapshot, file, dependent = [] } = await storeBackup(source, task);
+  const [generatedTable] = unacceptedColumns(dependent, expendable);
   const config = await repository.storeText(
     JSON.stringify(settings),
     { id, file: STORED_SETTINGS_FILE },
@@ -51,16 +54,17 @@ export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRec
     mark: source.dataCreatedSecond,
     systemTimeZone,
     ...(generatedTable === undefined ? {} : { generatedTable }),
+    ...(expendable.length === 0 ? {} : { expendable }),
   };
   await repository.storeRecord(record, signal);
   return record;
 }
 
-/** Uses mariadb-backup if possible, and otherwise takes a dump. */
+/** Uses mariadb-backup if possible, and otherwise takes a dump, whose `dependent` columns a load may give other values. */
 async function storeBackup(
   source: MariadbBackupSource,
   task: BaseBackupTask,
-): Promise<StoredMariadbBackup & { readonly file: string }> {
+): Promise<StoredMariadbBackup & { readonly file: string; readonly dependent?: readonly string[] }> {
   const access = await checkPhysicalBackupAccess(source, task);
   if (typeof access === "string") task.progress(`taking a dump; mariadb-backup cannot be used: ${access}`);
   else
@@ -71,5 +75,8 @@ async function storeBackup(
       if (!(cause instanceof OutlastError) || cause.failure.code !== "PROGRAM_FAILED") throw cause;
       task.progress(`taking a dump, because mariadb-backup failed: ${cause.failure.what}`);
     }
-  return { ...(await storeDump(source, task)), file: DUMP_FILE };
+  const before = await listDependentColumns(source.query);
+  const dump = await storeDump(source, task);
+  const after = await listDependentColumns(source.query);
+  return { ...dump, file: DUMP_FILE, dependent: [...before.dependent, ...after.dependent] };
 }

@@ -16,8 +16,6 @@ import type { MariadbRowQuery } from "../rows/tables.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 import { listStoredColumns } from "./stored-columns.ts";
-import { quoteNamedTable } from "../binlog/rebuilt-tables.ts";
-import { isChangedByLoad } from "./load-forecast.ts";
 import { checksumComment } from "./column-checksums.ts";
 import { type DumpedTable, dumpTableRows, isTableUnchanged, listDumpedTables } from "./table-rows.ts";
 import { refuseZoneDependentColumns } from "./unsupported-tables.ts";
@@ -68,8 +66,6 @@ export interface DumpSnapshot extends Disposable {
   readonly omittedViews: readonly OmittedView[];
   readonly preparedXa: readonly PreparedXaEvents[];
   inserts(table: DumpedTable): AsyncIterable<Buffer>;
-  /** The quoted name of a table that has been read, and whose stored generated values a load will change. A clone has none. */
-  tableChangedByLoad(): string | null;
 }
 
 export const DUMP_SESSION = `SET NAMES utf8mb4, SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
@@ -129,14 +125,10 @@ export async function openDumpSnapshot(
     const schemaAfter = await readSchema();
     if (schemaAfter.version === schemaBefore.version) {
       const resources = cleanup.move();
-      let changedTable: string | null = null;
       async function* checksums(table: DumpedTable): AsyncGenerator<Buffer> {
         for (const stored of checksummed) {
           if (stored.database !== table.database || stored.table !== table.name) continue;
-          const column = { ...stored, isVersioned: table.isVersioned };
-          yield await checksumComment(column, query);
-          if (changedTable === null && (await isChangedByLoad(column, query, source.query)))
-            changedTable = quoteNamedTable(column);
+          yield await checksumComment({ ...stored, isVersioned: table.isVersioned }, query);
         }
       }
       return {
@@ -150,7 +142,6 @@ export async function openDumpSnapshot(
         async *inserts(table) {
           yield* preloadedRows.get(table) ?? readTable(table, client, query, source, checksums(table), clone);
         },
-        tableChangedByLoad: () => changedTable,
         [Symbol.dispose]: () => resources.dispose(),
       };
     }

@@ -6,7 +6,6 @@ import type { BaseBackupTask } from "../../../backup/contract.ts";
 import { explainToolError, type KnownToolError } from "../../../backup/tool-errors.ts";
 import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
 import { withExactColumn } from "./exact-columns.ts";
-import { LOAD_SQL_MODE } from "./load-forecast.ts";
 import { binlogFileName, decodeBinlogPosition } from "../binlog/position.ts";
 import { dumpTableKey } from "../restore/resume-dump.ts";
 import { openDumpSnapshot, type DumpSnapshot } from "./consistent-snapshot.ts";
@@ -20,8 +19,6 @@ export interface StoredMariadbBackup extends BinlogCheckpoint {
   readonly since: string;
   readonly bytes: number;
   readonly snapshot: string;
-  /** As in `BackupRecord`. */
-  readonly generatedTable?: string;
 }
 
 const DATABASE = /^-- Current Database: `(.*)`\n$/;
@@ -29,7 +26,8 @@ const TABLE = /^-- Table structure for table `(.*)`\n$/;
 const TABLE_END = "/*!40101 SET character_set_client = @saved_cs_client */;\n";
 /** The maximum number of lines between a section's comment and its statements. */
 const SECTION_LINES = 8;
-const BEFORE_ROWS = `SET sql_mode = '${LOAD_SQL_MODE}', check_constraint_checks = 0, system_versioning_insert_history = 1;\n`;
+/** Rows are loaded as they were stored, even if today's rules would reject them. */
+const BEFORE_ROWS = `SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', check_constraint_checks = 0, system_versioning_insert_history = 1;\n`;
 
 export async function storeDump(
   source: MariadbBackupSource,
@@ -61,13 +59,11 @@ export async function storeDump(
       .catch((cause: unknown) => {
         throw signal.aborted ? cause : (failure ?? cause);
       });
-    const generatedTable = snapshot.tableChangedByLoad();
     return {
       ...snapshot.checkpoint,
       since: snapshot.since,
       bytes,
       snapshot: stored.snapshot,
-      ...(generatedTable === null ? {} : { generatedTable }),
     };
   } catch (cause) {
     throw signal.aborted ? cause : explainError(cause, source.displayName);

@@ -8,7 +8,7 @@ import type { BinlogCheckpoint } from "../source-clock.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { readSystemTimeZone } from "../system-time-zone.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { storedTableList } from "../findings/examine-source.ts";
+import { watchArchivedColumns } from "../../generated-columns/archive-watch.ts";
 import { removeChangedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
@@ -46,8 +46,8 @@ export async function openActiveBinlogSpool(
   const systemTimeZone = await readSystemTimeZone(source.query);
   const serverStartSecond = await readServerStartSecond(source.query);
   using opening = new DisposableStack();
-  const listedTables = opening.use(storedTableList(source, signal));
-  await listedTables.refresh();
+  const liveWatch = opening.use(watchArchivedColumns(source, task));
+  await liveWatch.refresh();
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   const { cluster } = origin;
   let batchStart = originStartPosition(origin);
@@ -80,7 +80,7 @@ export async function openActiveBinlogSpool(
   async function storeBatch(
     id: string,
     { position, at }: BinlogCheckpoint,
-    storedTables = listedTables,
+    columnWatch = liveWatch,
   ): Promise<BackupRecord | "not-contiguous"> {
     // Checked after the position is fixed, so that the batch has nothing from after a change.
     hasServerChanged ||= !(await source.isSameServer());
@@ -92,7 +92,7 @@ export async function openActiveBinlogSpool(
     const end = { id, to: position, at, since };
     const record = await storeBinlogBatch(task, await describe(), end, {
       source,
-      storedTables,
+      columnWatch,
       previous: lastBatch,
     });
     lastBatch = record;
@@ -121,9 +121,9 @@ export async function openActiveBinlogSpool(
       trimmedEnd ??= await trimSpoolToBatch(spoolDirectory, batchStart, records, source);
       // A batch whose upload failed may have reached further.
       shippedPosition = batchStart;
-      // This batch may end before the tables were listed.
-      using unlistedTables = storedTableList(source, signal);
-      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd, unlistedTables);
+      // This batch may end before the columns were listed.
+      using backlogWatch = watchArchivedColumns(source, task);
+      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd, backlogWatch);
     } catch (cause) {
       // The spool waits for the repository, unless it may be the cause: restic's cache can be on the same file system.
       if (!signal.aborted && (await isFileSystemFilledBy(spoolDirectory))) await discardIfCopied(records);
@@ -135,7 +135,7 @@ export async function openActiveBinlogSpool(
   }
 
   async function close(): Promise<void> {
-    listedTables[Symbol.dispose]();
+    liveWatch[Symbol.dispose]();
     if (isSpoolRemoved) return;
     hasServerChanged ||= !(await source.isSameServer().catch((cause: unknown) => {
       if (cause instanceof OutlastError) return true; // The server is gone, which is when the spool matters.

@@ -9,7 +9,7 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import { archivedLogEnd } from "../../../backup/coverage.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { storedTableList } from "../findings/examine-source.ts";
+import { watchArchivedColumns } from "../../generated-columns/archive-watch.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
 import { keptWarning, removeUndescribedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
@@ -96,7 +96,7 @@ async function archiveSpool(
     Math.max(atMs, receivedMs),
   );
   const at = new Date(atMs).toISOString();
-  using storedTables = storedTableList(source, task.signal);
+  using columnWatch = watchArchivedColumns(source, task);
   await storeBinlogBatch(
     task,
     { ...spool, from: encodeBinlogPosition({ file: first.file, offset: 0 }) },
@@ -106,7 +106,7 @@ async function archiveSpool(
       at,
       since: new Date(sinceMs).toISOString(),
     },
-    { source, storedTables, previous: null },
+    { source, columnWatch, previous: null },
   );
   task.progress(`archived the binlog left in ${task.directory}, up to ${at}`);
   return problem;

@@ -5,13 +5,14 @@ import { isRepeatableDefault, isRepeatableStoredColumn, isRepeatableValue } from
 
 /** A token, or all tokens between a pair of outermost parentheses. */
 type Term = string | readonly string[];
-type Clause = readonly Term[];
+export type Clause = readonly Term[];
 
 /** Reserved words after ADD, so none of them is the name of a column. */
-const NOT_A_COLUMN = /^(?:INDEX|KEY|UNIQUE|PRIMARY|FOREIGN|FULLTEXT|SPATIAL|CONSTRAINT|CHECK|PARTITION)$/;
+export const NOT_A_COLUMN =
+  /^(?:INDEX|KEY|UNIQUE|PRIMARY|FOREIGN|FULLTEXT|SPATIAL|CONSTRAINT|CHECK|PARTITION)$/;
 
 /** Splits at the commas outside parentheses. */
-function splitClauses(tokens: readonly string[]): Clause[] {
+export function splitClauses(tokens: readonly string[]): Clause[] {
   const clauses: Term[][] = [[]];
   let [depth, groupStart] = [0, 0];
   for (const [index, token] of tokens.entries()) {
@@ -28,13 +29,13 @@ function splitClauses(tokens: readonly string[]): Clause[] {
 }
 
 /** Drops those of the optional `words` with which `terms` begins. */
-const skip = <T extends Term>(terms: readonly T[], ...words: readonly string[]): readonly T[] =>
+export const skip = <T extends Term>(terms: readonly T[], ...words: readonly string[]): readonly T[] =>
   terms.slice(words.reduce((index, word) => (terms[index] === word ? index + 1 : index), 0));
 
 const fromTableName = (tokens: readonly string[]): readonly string[] =>
-  skip(tokens, "ALTER", "ONLINE", "TABLE", "IF", "EXISTS", ".");
+  skip(tokens, "ALTER", "IGNORE", "ONLINE", "IGNORE", "TABLE", "IF", "EXISTS", ".");
 
-function afterTableName(tokens: readonly string[]): readonly string[] {
+export function afterTableName(tokens: readonly string[]): readonly string[] {
   const name = fromTableName(tokens);
   const rest = name.slice(name[1] === "." ? 3 : 1);
   return rest[0] === "WAIT" ? rest.slice(2) : skip(rest, "NOWAIT");

@@ -13,8 +13,8 @@ const QUOTING_MODES = [`'"`, "'", ""] as const;
 /** A statement's kind shows in this many tokens, and a bulk INSERT can be very long. */
 const HEAD_TOKENS = 6;
 const CHANGE = /^(?:ANALYZE (?:FORMAT = \S+ )?)?(?:INSERT|REPLACE|UPDATE|DELETE|LOAD|SELECT|WITH|DO|CALL)\b/;
-const CREATE_TABLE = /^CREATE (?:OR REPLACE )?(?:TEMPORARY )?TABLE\b/;
-const ALTER_TABLE = /^ALTER (?:ONLINE |IGNORE )*TABLE\b/;
+export const CREATE_TABLE = /^CREATE (?:OR REPLACE )?(?:TEMPORARY )?TABLE\b/;
+export const ALTER_TABLE = /^ALTER (?:ONLINE |IGNORE )*TABLE\b/;
 const DDL = /^(?:ALTER|CREATE|DROP|RENAME|OPTIMIZE|REPAIR)\b/;
 /** These change no times. They name the zone if the statement behind their row events used it, or if they collect statistics on a TIMESTAMP. */
 const WITHOUT_TIMES = /^(?:BEGIN|COMMIT|ROLLBACK|SAVEPOINT|XA|ANALYZE TABLES?)\b/;

@@ -1,10 +1,10 @@
 // Reads the statements that a binlog file holds as text, such as DDL, and skips its row events.
-import { isUtf8 } from "node:buffer";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { inflateSync } from "node:zlib";
 import type { Gtid } from "../../replication/gtid.ts";
 import { archivedBinlogName, decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
+import { statementDecoder } from "./statement-charset.ts";
 import {
   type BinlogEventHeader,
   binlogHeaderParser,
@@ -37,8 +37,6 @@ export interface BinlogStatement {
 }
 
 export interface StatementEvent extends BinlogStatement {
-  /** If not, `text` was read as Latin-1, and its other characters than ASCII may be wrong. */
-  readonly isUtf8: boolean;
   readonly usesSystemTimeZone: boolean;
   /** The offset of the transaction's GTID event. */
   readonly transactionOffset: number;
@@ -57,19 +55,19 @@ export interface BinlogStatementOptions {
 function decodeQuery(
   event: Buffer,
   kind: number,
-): Pick<StatementEvent, "database" | "text" | "isUtf8" | "usesSystemTimeZone"> {
+): Pick<StatementEvent, "database" | "text" | "usesSystemTimeZone"> {
   const variablesAt = VARIABLES_AT + (kind === EXECUTE_LOAD_QUERY ? LOAD_FIELDS_BYTES : 0);
   const databaseAt = variablesAt + event.readUInt16LE(VARIABLES_LENGTH_AT);
   const databaseEnd = databaseAt + event.readUInt8(DATABASE_LENGTH_AT);
+  const variables = event.subarray(variablesAt, databaseAt);
   const body = event.subarray(databaseEnd + 1);
   // A compressed statement begins with its length, whose size is in the low bits of the first byte.
   const text = kind !== QUERY_COMPRESSED ? body : inflateSync(body.subarray(1 + (body.readUInt8(0) & 7)));
   return {
     database: event.toString("utf8", databaseAt, databaseEnd),
-    text: text.toString(isUtf8(text) ? "utf8" : "latin1"),
-    isUtf8: isUtf8(text),
-    // A search needs no table of the other variables' lengths, which grows with each release.
-    usesSystemTimeZone: event.subarray(variablesAt, databaseAt).includes(SYSTEM_TIME_ZONE),
+    text: statementDecoder(variables).decode(text),
+    // A search needs no table of the later variables' lengths, which grows with each release.
+    usesSystemTimeZone: variables.includes(SYSTEM_TIME_ZONE),
   };
 }
 

@@ -1,12 +1,9 @@
-// Finds the statements of a batch that a restore may report because of their table's definition (restore/auto-increment-problems.ts,
-// restore/stored-division-problems.ts). The archiver sees only the table as it is now, and counts one that it cannot examine as affected.
-import { sqlTokens } from "../../sql-tokens.ts";
-import type { StoredColumn } from "../base/stored-columns.ts";
-import { listStoredDivisions } from "../base/stored-divisions.ts";
+// Finds the statements of a batch that a restore may report because of their table's definition (restore/auto-increment-problems.ts).
+// The archiver sees only the table as it is now, and counts one that it cannot examine as affected.
 import { refusalNumberOf } from "../isolated-server.ts";
 import type { MariadbRowQuery } from "../rows/tables.ts";
 import { type ExaminedSource, examineSource } from "./examine-source.ts";
-import { type NamedTable, quoteNamedTable, rebuiltTables, renamedTables } from "../binlog/rebuilt-tables.ts";
+import { quoteNamedTable, rebuiltTables, renamedTables } from "../binlog/rebuilt-tables.ts";
 import { autoIncrementTarget, isTableDdl, readingsOf } from "../binlog/statement-changes.ts";
 import type { BinlogStatement } from "../binlog/statements.ts";
 
@@ -20,7 +17,6 @@ interface AlteredTable {
   /** The positions of the last statements that may have rebuilt the table and that gave it AUTO_INCREMENT, or 0. */
   readonly lastRebuild: number;
   readonly lastAutoIncrement: number;
-  readonly hadStoredColumn: boolean;
 }
 
 /** By quoted name. */
@@ -34,7 +30,6 @@ export const hasDefinedRowOrder = (definition: string): boolean =>
 export function trackAlteredTables(
   tables: AlteredTables,
   { database, text, position }: BinlogStatement & { readonly position: number },
-  isStored: (table: NamedTable) => boolean,
 ): void {
   if (!isTableDdl(text)) return;
   const readings = readingsOf(text);
@@ -44,7 +39,6 @@ export function trackAlteredTables(
     tables.set(quoteNamedTable(table), {
       lastRebuild: position,
       lastAutoIncrement: givesAutoIncrement ? position : (earlier?.lastAutoIncrement ?? 0),
-      hadStoredColumn: earlier?.hadStoredColumn === true || isStored(table),
     });
   }
   for (const { from, to } of renamedTables(readings[0] ?? [], database)) {
@@ -72,19 +66,10 @@ async function examineTables(
   query: MariadbRowQuery,
   report: (position: number) => void,
 ): Promise<void> {
-  let divisions: readonly StoredColumn[] | null = null;
   // The newest come first, because the result is at least the position of the first table that fails.
   for (const [name, positions] of [...unexamined].sort(([, a], [, b]) => b.lastRebuild - a.lastRebuild)) {
     const definition = await readDefinition(name, query);
     if (!hasDefinedRowOrder(definition)) report(positions.lastAutoIncrement);
-    const tokens = sqlTokens(definition);
-    if (positions.hadStoredColumn && !tokens.includes("STORED")) report(positions.lastRebuild);
-    // The list opens every table of the server, so it is read only if the definition leaves a doubt.
-    if (tokens.includes("STORED") && tokens.includes("/")) {
-      divisions ??= await listStoredDivisions(query);
-      if (divisions.some((each) => quoteNamedTable(each).toLowerCase() === name.toLowerCase()))
-        report(positions.lastRebuild);
-    }
     unexamined.delete(name);
   }
 }

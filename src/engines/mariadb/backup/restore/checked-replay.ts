@@ -5,10 +5,9 @@ import type { RestoreTask } from "../../../backup/contract.ts";
 import { gtidText } from "../../replication/gtid.ts";
 import { isStatementChange } from "../binlog/statement-changes.ts";
 import { autoIncrementCheck } from "./auto-increment-problems.ts";
-import { generatedValueCheck } from "./generated-value-problems.ts";
-import type { ReplayServer } from "./replay-server.ts";
+import { generatedColumnCheck } from "../../generated-columns/replay-check.ts";
+import type { IsolatedMariadb, IsolatedMariadbSpec } from "../isolated-server.ts";
 import { replayBinlogWithChecks, type StatementCheck } from "./replay.ts";
-import { storedDivisionCheck } from "./stored-division-problems.ts";
 import { timeZoneCheck } from "./time-zone-problems.ts";
 
 export interface CheckedReplay {
@@ -19,24 +18,24 @@ export interface CheckedReplay {
 
 /** `from` is the position that was given to `setReplayStart`. */
 export function checkedReplay(
-  server: ReplayServer,
+  server: IsolatedMariadb,
+  { settings }: Pick<IsolatedMariadbSpec, "settings">,
   from: number,
   { choice, directory, signal }: Pick<RestoreTask, "choice" | "directory" | "signal">,
 ): CheckedReplay {
   const timeZone = timeZoneCheck(server, { choice, directory });
   const statementChanges = statementChangeCheck();
-  const checks = [
-    statementChanges.check,
-    timeZone.check,
-    autoIncrementCheck(server),
-    storedDivisionCheck(server),
-  ];
-  const generatedValues = generatedValueCheck(server, { directory, signal });
+  const checks = [statementChanges.check, timeZone.check, autoIncrementCheck(server)];
+  const generatedColumns = generatedColumnCheck(server, settings["default_time_zone"] ?? "SYSTEM", {
+    choice,
+    directory,
+    signal,
+  });
   const tableProblems: Problem[] = [];
   let replayedTo = from;
   return {
     async replayUntil(to) {
-      await generatedValues.replay({ from: replayedTo, to }, async (step) => {
+      await generatedColumns.replay({ from: replayedTo, to }, async (step) => {
         tableProblems.push(...(await replayBinlogWithChecks(server, step, checks, directory, signal)));
       });
       replayedTo = to;
@@ -46,7 +45,7 @@ export function checkedReplay(
         ...statementChanges.problems(),
         ...(await timeZone.problems()),
         ...tableProblems,
-        ...generatedValues.problems(),
+        ...generatedColumns.problems(),
       ];
     },
   };

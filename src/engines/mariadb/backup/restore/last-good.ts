@@ -3,11 +3,10 @@
 import { clearDirectory } from "../../../../platform/runtime/files/files.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { isTruthyAnswer } from "../../../backup/validation-query.ts";
-import { type IsolatedMariadb, refusalNumberOf } from "../isolated-server.ts";
+import { type IsolatedMariadb, refusalNumberOf, startIsolatedMariadb } from "../isolated-server.ts";
 import { checkedReplay } from "./checked-replay.ts";
 import { loadMariadbBackup } from "./load.ts";
 import { readStopPoints } from "../binlog/scan.ts";
-import { startReplayServer } from "./replay-server.ts";
 import { setReplayStart } from "./replay.ts";
 import { sampleEvenly, type SearchStop, searchStops } from "./search-stops.ts";
 
@@ -66,9 +65,9 @@ async function queryEachStop(
   const candidates = allStops.filter(
     ({ position }) => position >= (first?.position ?? 0) && position <= (last?.position ?? 0),
   );
-  await using server = await startReplayServer(loaded, log);
+  await using server = await startIsolatedMariadb(loaded);
   if (log !== null) await setReplayStart(server, log.from);
-  const replay = log === null ? null : checkedReplay(server, log.from, task);
+  const replay = log === null ? null : checkedReplay(server, loaded, log.from, task);
   let good: SearchStop | null = null;
   let bad: SearchStop | null = null;
   const sample = task.isExhaustive === true ? candidates : sampleEvenly(candidates, STOPS);

@@ -12,10 +12,9 @@ import { type BinlogStopPoint, stopPointAt, ambiguousIntervalAt } from "../binlo
 import { checkedReplay } from "./checked-replay.ts";
 import { deliverMariadbRestore, refuseUnsupportedDelivery, requireOwnDirectory } from "./deliver.ts";
 import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
-import type { IsolatedMariadb } from "../isolated-server.ts";
+import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
 import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
-import { startReplayServer } from "./replay-server.ts";
 import { setReplayStart, endBinlogReplay, requireBinlogUpTo } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
@@ -42,12 +41,12 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
   if (loaded.log !== null) await resumableSteps.recordStage("replaying");
   const range =
     loaded.log === null || stopPoint === null ? null : { from: loaded.log.from, to: stopPoint.position };
-  await using server = await startReplayServer(loaded, range);
+  await using server = await startIsolatedMariadb(loaded);
   if (loaded.log !== null) {
     await setReplayStart(server, loaded.log.from);
     if (range !== null) {
       const eventStatuses = await readEventStatuses(server);
-      const replay = checkedReplay(server, range.from, task);
+      const replay = checkedReplay(server, loaded, range.from, task);
       await replay.replayUntil(range.to);
       dataProblems.push(...(await replay.problems()));
       await restoreEventStatuses(server, eventStatuses, directory, range);

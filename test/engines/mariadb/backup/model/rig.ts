@@ -108,13 +108,14 @@ export async function openMariadbBackupRig(signal: AbortSignal) {
     newDirectory,
     restore,
     records: (workload: string) => repository.records(workload, signal),
-    take: (server: Reachable, workload: string) =>
-      driver.takeBackup({ ...task(server, workload), id: newBackupId(clock.wall()), name: null }),
-    async follow(server: Reachable, workload: string) {
+    take: (server: Reachable, workload: string, expendable: readonly string[] = []) =>
+      driver.takeBackup({ ...task(server, workload), expendable, id: newBackupId(clock.wall()), name: null }),
+    async follow(server: Reachable, workload: string, expendable: readonly string[] = []) {
       // The lock of the previous archiver goes when the server notices that its connection has closed.
       await server.sql("DO GET_LOCK('outlast_backup', 10)", "DO RELEASE_LOCK('outlast_backup')");
       const following = await driver.startArchiver({
         ...task(server, workload),
+        expendable,
         directory: await newDirectory(),
       });
       if (following === "taken") throw new Error("another archiver is running");

@@ -11,6 +11,7 @@ import {
   statementChangeProblems,
 } from "../../../../../src/storage/backup/catalogue/problems.ts";
 import type { MysqlServer } from "../../../targets/servers/mysql-server.ts";
+import { allowPhysical } from "../model/rig.ts";
 import {
   leaveSpool,
   order,
@@ -24,15 +25,18 @@ import {
 const DIVIDING = "(n int PRIMARY KEY, x char(60) AS (n / 7) STORED)";
 const USING_ZONE = "ALTER TABLE shop.orders ADD placed datetime DEFAULT now()";
 
-const isReported = (records: readonly BackupRecord[]) => statementChangeProblems(records).length > 0;
+const isReported = (records: readonly BackupRecord[], code = "BINLOG_HAS_STATEMENTS") =>
+  [...statementChangeProblems(records), ...generatedWriteProblems(records)].some(
+    (problem) => problem.code === code,
+  );
 
-async function assertStatusAndRestore(workload: string, isExpected: boolean) {
+async function assertStatusAndRestore(workload: string, isExpected: boolean, code = "BINLOG_HAS_STATEMENTS") {
   const records = await rig.records(workload);
   const choice = chooseBackup(records, { kind: "latest" });
   assert.ok("backup" in choice);
   const { problems = [] } = await rig.restore(choice);
   assert.deepEqual(
-    { status: isReported(records), restore: problems.some(({ code }) => code === "BINLOG_HAS_STATEMENTS") },
+    { status: isReported(records, code), restore: problems.some((problem) => problem.code === code) },
     { status: isExpected, restore: isExpected },
   );
 }
@@ -85,25 +89,30 @@ const AFFECTED = {
 for (const [index, [name, statements]] of Object.entries(AFFECTED).entries())
   test(`the status reports ${name} until a base backup follows`, async () => {
     const workload = `affected-${index}`;
+    const code = name.includes("division") ? "GENERATED_VALUES_DIFFER" : "BINLOG_HAS_STATEMENTS";
     await using server = await startBackedUpServer(workload);
     await server.sql("USE shop", ...statements);
     await archiveOnce(server, workload);
-    await assertStatusAndRestore(workload, true);
+    await assertStatusAndRestore(workload, true, code);
     // The next batch supersedes that one, and its archiver finds a harmless table.
     await server.sql("USE shop", "CREATE OR REPLACE TABLE t (id int PRIMARY KEY)", "DROP TABLE IF EXISTS u");
     await archiveOnce(server, workload);
     const records = await rig.records(workload);
     const end = Math.max(...records.map(({ to }) => to));
-    assert.ok(isReported(records.filter(({ kind, to }) => kind === "whole" || to === end)));
+    assert.ok(
+      isReported(
+        records.filter(({ kind, to }) => kind === "whole" || to === end),
+        code,
+      ),
+    );
     await rig.take(server, workload);
-    assert.ok(!isReported(await rig.records(workload)));
+    assert.ok(!isReported(await rig.records(workload), code));
   });
 
 test("ordinary migrations are not reported, nor later when their tables are gone", async () => {
   await using server = await startBackedUpServer("ordinary");
   await server.sql(
     "USE shop",
-    `CREATE TABLE untouched ${DIVIDING}`,
     "CREATE TABLE a (id int PRIMARY KEY, v int AS (id / 2) VIRTUAL, s int AS (id + 1) STORED)",
     "CREATE INDEX i ON a (s)",
     "CREATE TABLE b (id int PRIMARY KEY, n int)",
@@ -125,6 +134,7 @@ test("ordinary migrations are not reported, nor later when their tables are gone
   await server.sql("DROP TABLE shop.a, shop.old");
   await archiveOnce(server, "ordinary");
   await assertStatusAndRestore("ordinary", false);
+  await assertStatusAndRestore("ordinary", false, "GENERATED_VALUES_DIFFER");
 });
 
 test("a source that cannot be asked makes the status report the statement, and archiving continues", async () => {
@@ -147,45 +157,46 @@ test("a source that cannot be asked makes the status report the statement, and a
   assert.ok(isReported(await rig.records("refused")));
 });
 
-test("a write to a stored column that uses a setting is reported until a base backup follows, also from a spool", async () => {
+test("a stored column that may use a setting is reported until it is gone or expendable and a base backup follows, also from a spool", async () => {
   await using server = await startServer();
   await server.sql("SET GLOBAL sql_quote_show_create = 0");
+  await allowPhysical(server);
   const table = "shop.`größe, netto`";
   const forecast = async () => generatedWriteProblems(await rig.records("written"))[0]?.what ?? null;
-  // Every version computes the columns of a table with a UNIQUE key on a BLOB again.
   await server.sql(
-    `CREATE TABLE ${table} (n int, x char(60) AS (n / 7) STORED, b blob UNIQUE)`,
-    "CREATE TABLE shop.dated (d date, other date, y int AS (year(d)) STORED, b blob UNIQUE)",
-    "CREATE TABLE shop.shifts (t time, s int AS (time_to_sec(t)) STORED, b blob UNIQUE)",
+    `CREATE TABLE ${table} (n int, x char(60) AS (n / 7) STORED)`,
+    "CREATE TABLE shop.dated (d date, y int AS (year(d)) STORED)",
+    "CREATE TABLE shop.items (n int, total int AS (n * 2) STORED)",
   );
   const { task } = await leaveSpool(server, "written", () =>
     server.sql(`INSERT INTO ${table} (n) VALUES (1)`),
   );
   await driver.archiveSpool(task);
-  assert.ok(isReported(await rig.records("written")), "without the source, the table may be at risk");
+  assert.match((await forecast()) ?? "", /shop\.dated\.y/);
 
-  await using archiver = await startNextArchiver(task);
+  const expendable = ["column shop.dated.y"];
+  await using archiver = await startNextArchiver({ ...task, expendable });
   const afterBatch = async (...statements: string[]) => {
     await server.sql(...statements);
     await archiver.archiveBatch();
     return await forecast();
   };
-  assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (4)`)) ?? "", /`shop`.`größe, netto`/);
-  assert.notEqual(await afterBatch(order(2)), null);
-  await rig.take(server, "written");
-  const dated = (d: string) => `INSERT INTO shop.dated (d, other) VALUES ('${d}', '0000-00-00')`;
-  assert.equal(await afterBatch(order(3), dated("2028-02-29"), `DELETE FROM ${table}`), null);
-  const shift = "INSERT INTO shop.shifts (t) VALUES ('8:00')";
-  assert.equal(await afterBatch(shift, "CREATE INDEX i ON shop.shifts (s)", shift), null);
-  assert.match((await afterBatch(dated("0000-00-00"))) ?? "", /`dated`/);
-  assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (2)`)) ?? "", /größe/);
+  assert.match((await afterBatch(`INSERT INTO ${table} (n) VALUES (4)`)) ?? "", /shop\.größe, netto\.x/);
+  await rig.take(server, "written", expendable);
+  assert.match((await afterBatch(order(3))) ?? "", /größe/);
   assert.ok(!isReported(await rig.records("written")), "a base backup cannot help, so none is scheduled");
 
   // The remedy works although the batch of the ALTER TABLE has a write after the base backup.
   await server.sql(`ALTER TABLE ${table} MODIFY x char(60)`);
-  await rig.take(server, "written");
+  await rig.take(server, "written", expendable);
   assert.equal(await afterBatch(`INSERT INTO ${table} (n) VALUES (3)`), null);
-  assert.ok(!isReported(await rig.records("written")));
+  assert.equal(await afterBatch("INSERT INTO shop.dated (d) VALUES ('2028-02-29')"), null);
+  assert.equal(
+    await afterBatch("ALTER TABLE shop.items MODIFY n bigint, ADD more int AS (n + 1) STORED"),
+    null,
+  );
+  await assertStatusAndRestore("written", false);
+  await assertStatusAndRestore("written", false, "GENERATED_VALUES_DIFFER");
 
   // Records from before the first list are unknown only while they are the latest.
   const records = await rig.records("written");
@@ -201,10 +212,18 @@ test("a write to a stored column that uses a setting is reported until a base ba
   );
 });
 
+test("a column that was changed while no archiver ran may hide one that used a setting", async () => {
+  await using server = await startServer();
+  await server.sql("CREATE TABLE shop.t (s varchar(20), x text AS (left(s, 10)) STORED)");
+  await archiveOnce(server, "hidden");
+  await rig.take(server, "hidden");
+  await server.sql("ALTER TABLE shop.t MODIFY s timestamp NULL", "ALTER TABLE shop.t MODIFY x text");
+  await archiveOnce(server, "hidden");
+  assert.ok(isReported(await rig.records("hidden")));
+});
+
 test("a source that never answers delays a batch for a limited time", { timeout: 20_000 }, async () => {
-  const tables = new Map([
-    ["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0, hadStoredColumn: false }],
-  ]);
+  const tables = new Map([["`shop`.`orders`", { lastRebuild: 7, lastAutoIncrement: 0 }]]);
   const frozen = { displayName: "frozen", connect: () => Promise.withResolvers<never>().promise };
   assert.equal(await lastAffectedStatement(tables, frozen, signal), 7);
 });

@@ -1,4 +1,4 @@
-// Reads the statements that a running replica has applied, from its own binlog.
+// Reads the statements in a running member's own binlog.
 import { basename, join } from "node:path";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import {
@@ -9,14 +9,11 @@ import {
 } from "../backup/binlog/position.ts";
 import { type BinlogStatement, readBinlogStatements } from "../backup/binlog/statements.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
-import { serverIdOf } from "../config/server-id.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { unquoteToken } from "../sql-tokens.ts";
 
-interface LoggedStatement extends Pick<BinlogStatement, "database" | "text"> {
-  readonly server: number;
-}
+type LoggedStatement = Pick<BinlogStatement, "database" | "text">;
 
 /** One event can be as large as max_allowed_packet. */
 const PAGE_EVENTS = 500;
@@ -46,10 +43,10 @@ async function* statementsFromServer(
     const events = await query(
       `SHOW BINLOG EVENTS IN ${mariadbLiteral(name)} FROM ${offset} LIMIT ${PAGE_EVENTS + 1}`,
     );
-    for (const { Pos, Event_type, Server_id, Info } of events.slice(0, PAGE_EVENTS)) {
+    for (const { Pos, Event_type, Info } of events.slice(0, PAGE_EVENTS)) {
       if (Number(Pos) >= end || !String(Event_type).startsWith("Query")) continue;
       const [, database = "", text = ""] = PRINTED_STATEMENT.exec(String(Info)) ?? [];
-      yield { database: unquoteToken(database), text, server: Number(Server_id) };
+      yield { database: unquoteToken(database), text };
     }
     offset = Number(events[PAGE_EVENTS]?.["Pos"] ?? end);
   }
@@ -62,28 +59,25 @@ async function* statementsOfFile(
   signal: AbortSignal,
 ): AsyncGenerator<LoggedStatement> {
   try {
-    for await (const statement of readBinlogStatements(path, { ...range, signal }))
-      yield { ...statement, server: statement.gtid.server };
+    yield* readBinlogStatements(path, { ...range, signal });
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     yield* statementsFromServer(query, basename(path), range.start, range.end);
   }
 }
 
-/** Leaves out what the member executed as a primary. Both positions lie between transactions. Throws if a file has been purged. */
-export async function* appliedStatements(
-  member: Pick<MemberSpec, "address" | "memberDirectory">,
+/** Both positions lie between transactions. Throws if a file has been purged. */
+export async function* loggedStatements(
+  member: Pick<MemberSpec, "memberDirectory">,
   range: { readonly from: number; readonly to: number },
   query: MariadbRowQuery,
   signal: AbortSignal,
-): AsyncGenerator<Pick<BinlogStatement, "database" | "text">> {
+): AsyncGenerator<LoggedStatement> {
   const [first, last] = [decodeBinlogPosition(range.from), decodeBinlogPosition(range.to)];
-  const ownServer = serverIdOf(member.address);
   for (let { file } = first; file <= last.file; file += 1) {
     const path = join(mariadbLayout(member.memberDirectory).datadir, binlogFileName(BINLOG_NAME, file));
     const start = file === first.file ? first.offset : 0;
     const end = file === last.file ? last.offset : Number.POSITIVE_INFINITY;
-    for await (const statement of statementsOfFile(path, { start, end }, query, signal))
-      if (statement.server !== ownServer) yield statement;
+    yield* statementsOfFile(path, { start, end }, query, signal);
   }
 }
