@@ -107,7 +107,7 @@ export async function dumpForClone(
 
 /**
  * Returns statements that give routines and events their original times, by which a promotion tells them from new ones
- * (../replication/handover.ts). If one has changed since the snapshot, replication sets its times again.
+ * (../handover/handover.ts). If one has changed since the snapshot, replication sets its times again.
  */
 async function storedProgramTimes({ query }: DumpSource): Promise<string> {
   const inUtc = "SET STATEMENT time_zone = '+00:00', sql_mode = '' FOR";

@@ -11,10 +11,10 @@ import type { MariadbStatus } from "../status/member.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { requireCredentials } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
-import { readRoutineVersion, startRoutinePrivilegeRepair } from "./routine-privileges.ts";
+import { readRoutineVersion, startRoutinePrivilegeRepair } from "../handover/routine-privileges.ts";
 import { trackPreparedXa } from "../status/prepared-transactions.ts";
 import { storeTextStatements } from "../schema.ts";
-import { handoverProblems, maintainHandover } from "./handover.ts";
+import { handoverProblems, maintainHandover } from "../handover/handover.ts";
 import { readStoredTexts, type StoredTexts, storeText } from "./stored-texts.ts";
 import { watchNonTransactionalTables } from "../status/non-transactional-tables.ts";
 import {

@@ -12,7 +12,7 @@ import { listBinlogFiles } from "../data/identity.ts";
 import { mariadbLayout } from "../layout.ts";
 import type { MariadbStatus } from "../status/member.ts";
 import { listSomeNames } from "../status/unclonable-tables.ts";
-import type { ActionContext } from "./action-context.ts";
+import type { ActionContext } from "../replication/action-context.ts";
 import { decideEventStatuses, type RecordedEvent } from "./inherited-events.ts";
 import {
   AUTOMATIC_PRIVILEGES,
@@ -25,7 +25,7 @@ import { readRecentBinlog, type RecentBinlog } from "./recent-binlog.ts";
 import { type AccountPrivileges, readAccountPrivileges } from "./routine-creators.ts";
 import { LOCAL_GRANT_SESSION } from "./routine-privileges.ts";
 import { quotedEventName, readEvents, setEventStatuses, type StoredEvent } from "./scheduled-events.ts";
-import { type StoredTexts, storeText } from "./stored-texts.ts";
+import { type StoredTexts, storeText } from "../replication/stored-texts.ts";
 
 /** Names in outlast.kept. Earlier releases read GRANTS and DISABLED_EVENTS. */
 const HANDOVER = "handover";

@@ -9,8 +9,8 @@ import type { BinlogEventHeader } from "../backup/binlog/stop-points.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { listBinlogFiles } from "../data/identity.ts";
 import { mariadbLayout } from "../layout.ts";
-import type { ActionContext } from "./action-context.ts";
-import { gtidsAhead, gtidText } from "./gtid.ts";
+import type { ActionContext } from "../replication/action-context.ts";
+import { gtidsAhead, gtidText } from "../replication/gtid.ts";
 
 export interface RecentBinlog {
   /** The newest statements that may concern events, routines or accounts, in order and without a gap. */

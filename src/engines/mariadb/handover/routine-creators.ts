@@ -1,7 +1,7 @@
 // Works out, from their privileges, which accounts can have created a routine. The binlog names only its definer.
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { MariadbRow } from "../connection/pool.ts";
-import type { ActionContext } from "./action-context.ts";
+import type { ActionContext } from "../replication/action-context.ts";
 
 export interface AccountPrivileges {
   readonly user: string;

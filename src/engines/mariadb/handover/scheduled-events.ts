@@ -4,7 +4,7 @@ import { runStatements } from "../../shared/run-statements.ts";
 import { quoteMariadbIdentifier } from "../backup/base/column-values.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
-import type { ActionContext } from "./action-context.ts";
+import type { ActionContext } from "../replication/action-context.ts";
 import type { RecordedEvent, ScheduledEvent } from "./inherited-events.ts";
 
 export interface StoredEvent extends ScheduledEvent {

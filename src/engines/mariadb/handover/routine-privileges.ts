@@ -7,7 +7,7 @@ import { runStatements } from "../../shared/run-statements.ts";
 import { quoteMariadbIdentifier } from "../backup/base/column-values.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
-import type { ActionContext } from "./action-context.ts";
+import type { ActionContext } from "../replication/action-context.ts";
 import { AUTOMATIC_PRIVILEGES } from "./inherited-grants.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 
