@@ -169,11 +169,12 @@ export function siteSearch(member: MemberSpec, clock: Clock): SiteSearch {
     }
   }
 
-  const failureProblem = (cause: string): Problem => unverified(
+  const failureProblem = (cause: string): Problem =>
+    unverified(
       "CHECK_FAILED",
       `${member.name} cannot be searched for stored generated columns: ${cause}`,
       `if a binlog file is missing and no such column has been changed lately, run FLUSH BINARY LOGS there and remove ${checkpointFileOf(datadir)}; otherwise run 'outlast reinitialise ${member.name} --reason TEXT'`,
-);
+    );
 
   async function problems(): Promise<Problem[]> {
     const seen = await orDiskFailure(readSeenColumns(datadir));
