@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { definiteError } from "../../../core/outcome.ts";
 import { problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 import { loadAddressedPlan } from "../../../plan/load.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
+import { readOptionalUserText } from "../../../platform/runtime/files/files.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { drbdConfiguration } from "../../../strategies/volume-replication/drbd-configuration.ts";
 import {
@@ -35,7 +35,16 @@ function minorFrom(text: string): number {
 }
 
 async function config({ file, disk, minor, secret: secretFile }: ConfigOptions): Promise<void> {
-  const secret = (await readText(secretFile))?.trim();
+  const content = await readOptionalUserText(secretFile).catch((cause: Error) => {
+    throw definiteError(
+      "VOLUME_SECRET",
+      2,
+      `cannot read the secret: ${cause.message}`,
+      secretFile,
+      "make it a readable UTF-8 file",
+    );
+  });
+  const secret = content?.trim();
   if (secret === undefined)
     throw definiteError(
       "VOLUME_SECRET",

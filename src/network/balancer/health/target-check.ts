@@ -11,7 +11,7 @@ import { siteTargets } from "../../../core/plan/site-address.ts";
 import { parsePemCertificates } from "../../../platform/certificates/pem.ts";
 import { familyOf } from "../../../platform/protocols/ip-address.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { readOptionalUserText } from "../../../platform/runtime/files/files.ts";
+import { readText } from "../../../platform/runtime/files/files.ts";
 import { type AddressProbeResult, probeAddress } from "./address-probe.ts";
 import { failedProbe, type ProbeResponse, type SiteCheck } from "./prober.ts";
 import { openTargetLookup, type TargetLookup, type TargetLookupOptions } from "./target-lookup.ts";
@@ -106,7 +106,7 @@ async function trustedCas(check: HealthCheck): Promise<SecureContext | null> {
     );
   let ca: string[] | null;
   try {
-    const text = await readOptionalUserText(caFile);
+    const text = await readText(caFile);
     ca = text === null ? null : parsePemCertificates(text).map(String);
   } catch (cause) {
     throw invalid(errorMessage(cause));

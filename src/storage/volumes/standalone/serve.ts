@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
+import { readOptionalUserText } from "../../../platform/runtime/files/files.ts";
 import { logStarted, runUntilAborted, startLog } from "../../../platform/runtime/log.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { serveVolumeControl } from "../control-socket.ts";
@@ -37,7 +37,10 @@ async function readVolumeSecret({ secret: file, listen }: StandaloneReplicaOptio
       "--secret",
     );
   }
-  const text = (await readText(file))?.trim() ?? null;
+  const content = await readOptionalUserText(file).catch((cause: Error) => {
+    throw refuse(`cannot read the secret: ${cause.message}`, file);
+  });
+  const text = content?.trim() ?? null;
   if (text === null) throw refuse("the secret file does not exist", file);
   if (text.length < SECRET_MIN_BYTES)
     throw refuse(`the secret is shorter than ${SECRET_MIN_BYTES} characters`, file);
