@@ -194,7 +194,7 @@ export interface BackupRecord {
   readonly generatedTable?: string;
   /** MariaDB archive batch: whether the source had any stored generated column at its end. Absent in records that earlier releases wrote. */
   readonly storedTables?: string;
-  /** MariaDB base backup: the columns that were expendable when it was taken, as in `BackupSpec`. Absent if there were none. */
+  /** MariaDB base backup: the columns that were expendable when it was taken, as in `BackupSpec`. Archive batch: the entries that accepted a column of the source. Absent if there were none. */
   readonly expendable?: readonly string[];
   /** MariaDB archive batch: checksums of the names of the tables whose DDL was judged by their definition after its end. Absent if there are none. */
   readonly examinedTables?: string;

@@ -4,7 +4,10 @@ import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { checkpointFileOf } from "../../../src/engines/mariadb/generated-columns/search-checkpoint.ts";
+import {
+  checkpointFileOf,
+  markCheckpointAsReplica,
+} from "../../../src/engines/mariadb/generated-columns/search-checkpoint.ts";
 import {
   inheritedColumnsOf,
   readSeenColumns,
@@ -141,6 +144,27 @@ test("a promoted site searches what it applied as a replica, and afterwards only
   // Once it is a replica again, it does not miss the files that it has purged as the primary.
   await purgeBinlog(site.server);
   assert.equal(await site.foundAfter(create("next"), makeOrdinary("next")), "kept,next");
+  // The cached list does not outlive a table.
+  assert.equal(await site.foundAfter("DROP TABLE kept"), "");
+  assert.equal(await site.foundAsPrimary("FLUSH BINARY LOGS"), "");
+  await purgeBinlog(site.server);
+
+  // It replicates, and is promoted again before its next search.
+  await markCheckpointAsReplica(site.datadir);
+  assert.equal(await site.foundAsPrimary(create("again"), makeOrdinary("again")), "again");
+
+  // The names of the server's own DATETIME columns do not count.
+  assert.equal(
+    await site.foundAfter(
+      "CREATE TABLE spans (starts INT, ends INT)",
+      "ALTER TABLE spans ADD len INT AS (ends - starts) STORED",
+    ),
+    "",
+  );
+
+  // Without a checkpoint, nothing shows what a dropped table had.
+  await rm(checkpointFileOf(site.datadir));
+  assert.equal(await site.foundAfter("FLUSH BINARY LOGS", "DROP TABLE spans"), "*.*");
 });
 
 test("what release 0.1.0 has reported or had yet to search stays reported", async () => {

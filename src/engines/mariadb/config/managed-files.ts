@@ -5,6 +5,7 @@ import { makeDirectory, readText, writeFileAtomic } from "../../../platform/runt
 import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
+import { markCheckpointAsReplica } from "../generated-columns/search-checkpoint.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import {
@@ -48,10 +49,11 @@ export async function writeReplicationSource(
   source: Pick<MemberSpec, "name" | "address"> | null,
   acknowledges = true,
 ): Promise<Outcome> {
-  const { followScript } = mariadbLayout(member.memberDirectory);
+  const { datadir, followScript } = mariadbLayout(member.memberDirectory);
   const credentials = source === null ? done(null) : await requireCredentials(member);
   if (credentials.kind !== "done") return credentials;
   await makeDirectory(member.memberDirectory);
+  if (source !== null) await markCheckpointAsReplica(datadir);
   if (member.hasUserDatabases === true) await writeUserConfig(member);
   else if (member.passwordFile !== undefined) {
     await makeDirectory(engineOwnedDirectory(member.memberDirectory), 0o700);

@@ -14,7 +14,7 @@ import {
   listDependentColumns,
   noColumnNames,
 } from "./dependent-columns.ts";
-import { unacceptedColumns } from "./setting-free.ts";
+import { entriesInUse, unacceptedColumns } from "./setting-free.ts";
 
 /** The list opens every table of the server. It continues in the background after a batch has stopped waiting for it. */
 const [LIST_TIMEOUT_MS, LIST_WAIT_MS] = [600_000, 10_000];
@@ -23,7 +23,10 @@ const [LIST_AGE_FACTOR, RENEWAL_WAIT_MS] = [20, 1_000];
 /** The other values of `BackupRecord.storedTables`. Release 0.1.0 also wrote checksums of the tables' names, which do not show whether any is dependent. */
 const [NO_STORED, SOME_STORED] = ["none", "listed"];
 
-type ColumnFindings = Pick<BackupRecord, "lastGeneratedWrite" | "generatedTable" | "storedTables">;
+type ColumnFindings = Pick<
+  BackupRecord,
+  "lastGeneratedWrite" | "generatedTable" | "storedTables" | "expendable"
+>;
 
 export interface BatchColumns {
   /** Call it for each statement in order. Returns whether the statement may hide a dependent column, because no list precedes it. */
@@ -115,6 +118,10 @@ export function watchArchivedColumns(
         const current = listed === null ? (seen ?? remaining) : firstUnaccepted(listed.dependent);
         mark(to - 1, current);
         carried = current ?? seen;
+        // A restore accepts only what its base backup accepts, so a status needs the entries that this batch relies on.
+        const earlier = examined !== undefined && examined.to > from ? (examined.expendable ?? []) : [];
+        const used = new Set([...earlier, ...entriesInUse(names.stored, expendable)]);
+        if (used.size > 0) findings = { ...findings, expendable: [...used] };
         if (listed === null && storedTables !== NO_STORED && storedTables !== SOME_STORED)
           return { ...findings, storedTables: UNLISTED_TABLES };
         // A list that has not been renewed may lack the columns of earlier batches.

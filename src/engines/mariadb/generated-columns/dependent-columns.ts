@@ -21,6 +21,8 @@ export interface ColumnNames {
   readonly dependent: Set<string>;
   /** The names from which a generated column that is not dependent is computed. */
   readonly inputs: Set<string>;
+  /** The dependent stored columns that have been found, as DATABASE.TABLE.COLUMN in their own case. */
+  readonly stored: Set<string>;
 }
 
 export interface FoundColumns {
@@ -30,7 +32,11 @@ export interface FoundColumns {
   readonly hasStored: boolean;
 }
 
-export const noColumnNames = (): ColumnNames => ({ dependent: new Set(), inputs: new Set() });
+export const noColumnNames = (): ColumnNames => ({
+  dependent: new Set(),
+  inputs: new Set(),
+  stored: new Set(),
+});
 
 function learn(names: ColumnNames, { dependent, inputs }: ClassifiedColumns): void {
   for (const { name } of dependent) names.dependent.add(name.toLowerCase());
@@ -39,7 +45,7 @@ function learn(names: ColumnNames, { dependent, inputs }: ClassifiedColumns): vo
 
 const COLUMNS = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, EXTRA AS extra,
   IFNULL(GENERATION_EXPRESSION, '') AS expression FROM information_schema.COLUMNS
-  WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys')
+  WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys', 'mysql', 'outlast')
   AND (IS_GENERATED = 'ALWAYS' OR DATA_TYPE LIKE '%date%' OR DATA_TYPE LIKE '%time%')`;
 
 function listedDefinition({
@@ -71,10 +77,11 @@ export async function listDependentColumns(
     hasStored ||= columns.some(({ isStored }) => isStored);
     for (const { name, isStored } of classified.dependent) if (isStored) dependent.push(`${table}.${name}`);
   }
+  for (const column of dependent) names.stored.add(column);
   return { dependent, hasStored };
 }
 
-const KEYWORD = /^(?:ADD|MODIFY|CHANGE|RENAME|COLUMN|IF|NOT|EXISTS|AS|STORED|PERSISTENT)$/i;
+const KEYWORD = /^(?:ADD|MODIFY|CHANGE|RENAME|COLUMN|IF|NOT|EXISTS|AS|STORED|PERSISTENT|LIKE)$/i;
 
 /** Drops the table's name, with which a column's may be qualified. */
 const unqualified = (terms: Clause): Clause =>
@@ -109,6 +116,15 @@ function alteredDefinitions([verb, ...rest]: Clause, names: ColumnNames): Column
   return verb === "CHANGE" ? writtenDefinition(renamed) : [];
 }
 
+/** `create` is a whole CREATE TABLE. The LIKE may stand in parentheses. */
+const copiesDefinition = (create: Clause): boolean =>
+  create.includes("LIKE") || create.find((term) => typeof term !== "string")?.[0] === "LIKE";
+
+const DROP_TABLES = /^(?:DROP|CREATE OR REPLACE) (?:TABLES?|DATABASE|SCHEMA)\b/;
+
+/** Whether the statement may remove a table, and with it the definitions of its columns. */
+export const dropsTables = (text: string): boolean => DROP_TABLES.test(statementHead(text));
+
 export interface StatementColumns extends FoundColumns {
   /** ALTER TABLE has MODIFY or CHANGE, which can make a generated column an ordinary one that keeps its values. */
   readonly redefines: boolean;
@@ -139,9 +155,14 @@ export function columnsInStatement(
     for (const { name, isStored } of classified.dependent)
       if (isStored || (isAlter && names.inputs.has(name.toLowerCase())))
         dependent.push(`${table?.database}.${table?.table}.${name}`);
+    // Renamings are not tracked, so the copied table may have any of the known columns.
+    if (!isAlter && copiesDefinition(clauses[0] ?? []))
+      for (const name of new Set([...names.stored].map((column) => column.split(".").at(-1))))
+        dependent.push(`${table?.database}.${table?.table}.${name}`);
     learn(names, classified);
     hasStored ||= columns.some(({ isStored }) => isStored);
     redefines ||= isAlter && clauses.some(([verb]) => verb === "MODIFY" || verb === "CHANGE");
   }
+  for (const column of dependent) names.stored.add(column);
   return { dependent, hasStored, redefines, isAlter };
 }

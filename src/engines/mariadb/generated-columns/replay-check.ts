@@ -6,6 +6,7 @@ import type { RestoreTask } from "../../backup/contract.ts";
 import { textLiteral } from "../backup/base/table-rows.ts";
 import { type BinlogEvent, type BinlogRange, eventsInRange } from "../backup/binlog/events.ts";
 import { archivedBinlogName } from "../backup/binlog/position.ts";
+import { isTableDdl } from "../backup/binlog/statement-changes.ts";
 import { statementsInRange } from "../backup/binlog/statements.ts";
 import { GTID_EVENT } from "../backup/binlog/stop-points.ts";
 import { type IsolatedMariadb, refusalNumberOf } from "../backup/isolated-server.ts";
@@ -61,13 +62,18 @@ export function generatedColumnCheck(
   return {
     async replay(range, replayStep) {
       seen ??= [...(await listDependentColumns(server.query, names)).dependent];
-      for await (const statement of statementsInRange(directory, range, signal))
+      let hasDdl = false;
+      for await (const statement of statementsInRange(directory, range, signal)) {
         seen.push(...columnsInStatement(statement, names).dependent);
+        hasDdl ||= isTableDdl(statement.text);
+      }
       if (seen.length === 0) return await replayStep(range);
       await setGlobalTimeZone(server, sourceTimeZone);
       const events = eventsInRange((file) => join(directory, archivedBinlogName(file)), range, signal);
       for await (const step of stepsOf(events, range)) await replayStep(step);
       await setGlobalTimeZone(server, "SYSTEM"); // Validation queries run as on any other restored server.
+      // An accepted column may have got a name that is not accepted.
+      if (hasDdl) seen.push(...(await listDependentColumns(server.query, names)).dependent);
     },
     problems: () =>
       unacceptedColumns(seen ?? [], choice.backup.expendable).map((name) =>

@@ -11,6 +11,8 @@ const checkpointSchema = z.object({
   /** Differs from the server's current count if a table may have been defined since. Null differs from any. */
   ddlCount: z.string().nullable(),
   isPrimary: z.boolean(),
+  /** The site was the primary at `position`, and may have replicated since. */
+  wasPrimary: z.literal(true).optional(),
   /** As in `ColumnNames`. */
   dependent: z.array(z.string()),
   inputs: z.array(z.string()),
@@ -27,6 +29,13 @@ export async function writeCheckpoint(datadir: string, checkpoint: SearchCheckpo
   const text = `${JSON.stringify(checkpoint)}\n`;
   if (text !== (await readText(checkpointFileOf(datadir))))
     await writeFileAtomic(checkpointFileOf(datadir), text);
+}
+
+/** Call it before the site replicates, so that it searches the applied statements even if it is promoted before its next search. */
+export async function markCheckpointAsReplica(datadir: string): Promise<void> {
+  const checkpoint = await readCheckpoint(datadir);
+  if (checkpoint?.isPrimary === true)
+    await writeCheckpoint(datadir, { ...checkpoint, ddlCount: null, isPrimary: false, wasPrimary: true });
 }
 
 const originalTablesSchema = z.array(z.object({ database: z.string(), table: z.string() }));

@@ -22,7 +22,7 @@ import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { storeUnloggedLines } from "../replication/stored-texts.ts";
 import { loggedStatements, readBinlogEnd } from "../status/logged-statements.ts";
-import { columnsInStatement, listDependentColumns, noColumnNames } from "./dependent-columns.ts";
+import { columnsInStatement, dropsTables, listDependentColumns, noColumnNames } from "./dependent-columns.ts";
 import {
   checkpointFileOf,
   migrateEarlierSearch,
@@ -37,11 +37,13 @@ import {
   UNKNOWN_COLUMNS,
 } from "./seen-columns.ts";
 
-/** When the server started or its status was flushed, and how many tables it has begun to create or alter since. */
+/** When the server started or its status was flushed, and how many tables it has begun to create, alter, rename or drop since. */
 const DDL_COUNT = `SELECT GROUP_CONCAT(IF(VARIABLE_NAME = 'UPTIME_SINCE_FLUSH_STATUS', UNIX_TIMESTAMP() - VARIABLE_VALUE, VARIABLE_VALUE) ORDER BY VARIABLE_NAME DESC SEPARATOR '/') AS count
-FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('UPTIME_SINCE_FLUSH_STATUS', 'COM_ALTER_TABLE', 'COM_CREATE_TABLE')`;
+FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('UPTIME_SINCE_FLUSH_STATUS', 'COM_ALTER_TABLE', 'COM_CREATE_TABLE',
+  'COM_RENAME_TABLE', 'COM_DROP_TABLE', 'COM_DROP_DB')`;
 const RUNNING_DDL = `SELECT 1 FROM information_schema.PROCESSLIST
-WHERE ID <> CONNECTION_ID() AND (INFO LIKE '%ALTER%TABLE%' OR INFO LIKE '%CREATE%TABLE%') LIMIT 1`;
+WHERE ID <> CONNECTION_ID() AND (INFO LIKE '%ALTER%TABLE%' OR INFO LIKE '%CREATE%TABLE%' OR INFO LIKE '%RENAME%TABLE%'
+  OR INFO LIKE '%DROP%TABLE%' OR INFO LIKE '%DROP%DATABASE%' OR INFO LIKE '%DROP%SCHEMA%') LIMIT 1`;
 
 const POLL_MS = 10_000;
 /** The pause after a search, as a multiple of its duration. */
@@ -98,7 +100,11 @@ export async function searchSite(
   }
   // A statement is counted when it begins, but logged when it ends.
   const ddlCount = (await query(RUNNING_DDL)).length > 0 ? null : counted;
-  const names = { dependent: new Set(checkpoint?.dependent), inputs: new Set(checkpoint?.inputs) };
+  const names = {
+    dependent: new Set(checkpoint?.dependent),
+    inputs: new Set(checkpoint?.inputs),
+    stored: new Set(await readSeenColumns(datadir)),
+  };
   const current = (await listDependentColumns(query, names)).dependent;
   await recordSeenColumns(datadir, current);
   const to = await readEndWithinFile(datadir, query);
@@ -107,11 +113,13 @@ export async function searchSite(
     // A position beyond the end is from before a reset of the binlog.
     const start = searchedTo !== null && searchedTo > 0 && searchedTo <= to ? searchedTo : fileStartOf(to);
     // A former primary may have purged files that had only its own statements.
-    const from = checkpoint?.isPrimary === true ? Math.max(start, await readOldestPosition(query)) : start;
+    const wasPrimary = checkpoint?.wasPrimary ?? checkpoint?.isPrimary ?? false;
+    const from = wasPrimary ? Math.max(start, await readOldestPosition(query)) : start;
     for await (const statement of loggedStatements(member, { from, to }, query, signal)) {
       const { dependent, redefines } = columnsInStatement(statement, names);
-      // Without an earlier search, nothing shows what a redefined column has been.
-      const found = redefines && searchedTo === null ? [...dependent, UNKNOWN_COLUMNS] : dependent;
+      // Without an earlier search, nothing shows what a redefined column or a dropped table has been.
+      const isUnknown = searchedTo === null && (redefines || dropsTables(statement.text));
+      const found = isUnknown ? [...dependent, UNKNOWN_COLUMNS] : dependent;
       if (found.length > 0) await recordSeenColumns(datadir, found);
     }
   }

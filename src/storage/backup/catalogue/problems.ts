@@ -1,6 +1,7 @@
 // Detects problems that show in a repository's records even though the stored data is intact. Pure.
 import type { Problem } from "../../../core/problem.ts";
 import { type BackupRecord, UNLISTED_TABLES } from "../../../core/backup.ts";
+import { isExpendable } from "../../../core/plan/expendable.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
 import { chooseEndOfCoverage, latestBackupReach } from "./catalogue.ts";
 import { type BackupCoverage, branchResolver } from "../../../engines/backup/coverage.ts";
@@ -148,7 +149,9 @@ const GENERATED_COLUMN_REMEDY =
 export function generatedWriteProblems(records: readonly BackupRecord[]): Problem[] {
   const marked = records.filter(({ generatedTable }) => generatedTable !== undefined);
   const unlisted = records.filter(({ storedTables }) => storedTables === UNLISTED_TABLES);
-  const backup = marked.length + unlisted.length === 0 ? undefined : latestBackupReach(records)?.backup;
+  const accepting = records.filter(({ kind, expendable }) => kind === "log" && expendable !== undefined);
+  const backup =
+    marked.length + unlisted.length + accepting.length === 0 ? undefined : latestBackupReach(records)?.backup;
   if (backup === undefined) return [];
   if (backup.generatedTable !== undefined)
     return [
@@ -164,12 +167,29 @@ export function generatedWriteProblems(records: readonly BackupRecord[]): Proble
     )
     .toSorted((a, b) => a.to - b.to)
     .at(-1);
-  if (last === undefined) return unlistedTableProblems(records, backup);
+  if (last === undefined)
+    return [...unlistedTableProblems(records, backup), ...acceptanceProblems(accepting, backup)];
   return [
     {
       code: "GENERATED_VALUES_DIFFER",
       what: `since base backup ${backup.id}, the source has had a stored generated column that may depend on a session setting, so a replay is unverified: ${last.generatedTable}`,
       next: GENERATED_COLUMN_REMEDY,
+    },
+  ];
+}
+
+/** A restore accepts only the columns that were expendable when its base backup was taken. */
+function acceptanceProblems(batches: readonly BackupRecord[], backup: BackupRecord): Problem[] {
+  const missing = batches
+    .filter(({ cluster, to }) => cluster === backup.cluster && to > backup.to)
+    .flatMap(({ expendable = [] }) => expendable)
+    .find((entry) => !isExpendable(backup.expendable ?? [], entry));
+  if (missing === undefined) return [];
+  return [
+    {
+      code: "GENERATED_VALUES_DIFFER",
+      what: `the archiver accepts "${missing}" as expendable, but base backup ${backup.id} was taken without that entry, so a replay is unverified`,
+      next: "run 'outlast backup now' with the same plan or --expendable flags as 'outlast backup run'",
     },
   ];
 }

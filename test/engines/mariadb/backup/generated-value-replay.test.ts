@@ -27,19 +27,24 @@ interface Scenario {
   /** The system time zones of the source and of the restore. */
   readonly zones: readonly [string, string];
   readonly expendable?: readonly string[];
+  /** That of the base backup, if it differs from the archiver's. */
+  readonly baseExpendable?: readonly string[];
   readonly base: readonly string[];
   /** These run after the base backup, each in its own session. */
   readonly steps: readonly (readonly string[])[];
 }
 
-async function restoreAfter(workload: string, { settings = [], expendable, zones, base, steps }: Scenario) {
+async function restoreAfter(
+  workload: string,
+  { settings = [], expendable, baseExpendable = expendable, zones, base, steps }: Scenario,
+) {
   process.env["TZ"] = zones[0];
   await using server = await startServer(settings);
   await using archiver = await rig.follow(server, workload, expendable);
   await archiver.archiveBatch();
   await server.sql("USE shop", ...base);
-  if (workload === "full") await allowPhysical(server);
-  await rig.take(server, workload, expendable);
+  if (workload === "full" || baseExpendable !== expendable) await allowPhysical(server);
+  await rig.take(server, workload, baseExpendable);
   for (const step of steps) await server.sql("USE shop", ...step);
   await archiver.archiveBatch();
   const choice = chooseBackup(await rig.records(workload), { kind: "latest" });
@@ -107,7 +112,7 @@ test("a column that depends on the zone only after an ALTER TABLE is checked", a
     base: ["CREATE TABLE ev (id int PRIMARY KEY, t varchar(20), day text AS (left(t, 10)) STORED)"],
     steps: [["ALTER TABLE ev MODIFY t timestamp NULL"], ["SET time_zone = '+09:00'", atMidnight("ev")]],
   });
-  assertResult(result, { different: ["ev"], reported: ["ev.t"] });
+  assertResult(result, { different: ["ev"], reported: ["ev.day", "ev.t"] });
 });
 
 test("a column that exists only between two batches is reported", async () => {
@@ -136,6 +141,33 @@ test("an expendable column is not reported, and is replayed in the source's defa
     ],
   });
   assertResult(result, EXACT);
+});
+
+test("acceptance does not extend to a copy or a new name of the table", async () => {
+  const result = await restoreAfter("copied", {
+    expendable: ["column shop.iso.s"],
+    zones: ["UTC", "UTC"],
+    base: [`CREATE TABLE iso ${DIVIDING}`],
+    steps: [
+      [
+        "CREATE TABLE archive LIKE iso",
+        "INSERT INTO archive (id, a, b) VALUES (1, 1, 7)",
+        "RENAME TABLE iso TO moved",
+      ],
+    ],
+  });
+  assertResult(result, { different: [], reported: ["archive.s", "moved.s"] });
+});
+
+test("acceptance by the archiver alone leaves the status and the restore unverified", async () => {
+  const result = await restoreAfter("unflagged", {
+    expendable: ["column shop.iso.s"],
+    baseExpendable: [],
+    zones: ["UTC", "UTC"],
+    base: [`CREATE TABLE iso ${DIVIDING}`],
+    steps: [["INSERT INTO iso (id, a, b) VALUES (1, 1, 7)"]],
+  });
+  assertResult(result, { different: [], reported: ["iso.s"] });
 });
 
 test("only the updated columns that may use a setting are reported", async () => {
@@ -193,9 +225,7 @@ test("values that were computed from an invalid date are reported, whatever the 
   });
   assertResult(result, {
     different: ["counted", "inserted", "parsed", "swapped", "timed"],
-    reported: Object.keys(tables)
-      .map((table) => `${table}.h`)
-      .sort(),
+    reported: [...Object.keys(tables), "swapped", "renamed"].map((table) => `${table}.h`).sort(),
   });
 });
 
@@ -206,7 +236,7 @@ test("columns that use no setting are not reported, whatever their type", async 
     "char(32) AS (md5(j))",
     "binary(20) AS (unhex(md5(j)))",
     "char(9) CHARSET latin1 AS (concat(id, ' '))",
-    "text COMPRESSED AS (repeat(j, 20))",
+    "text COMPRESSED AS (rpad(j, 900, j))",
     "decimal(12, 2) AS (id * 1.19)",
     "float AS (sqrt(id))",
     "text AS (concat_ws(' ', upper(trim(j)), substring(j, 2), length(j), sha1(j), ceil(power(id, 2)), instr(j, 'a'), bin(id)))",
@@ -294,6 +324,14 @@ for (const [variant, settings] of Object.entries(VARIANTS))
     const days = [...tables.map(({ table }) => table), "selected"].map((table) => `${table}.day`);
     assert.deepEqual(result, {
       different: keepsLoggedValues ? ["hashed_other"] : others.sort(),
-      reported: [...days, "iso.s", "wide.label", "wide_other.label"].sort(),
+      reported: [
+        ...days,
+        "iso.s",
+        "wide.label",
+        "wide_other.label",
+        "light.day",
+        "light.label",
+        "light.s",
+      ].sort(),
     });
   });

@@ -5,9 +5,9 @@ import { statementDecoder } from "./statement-charset.ts";
 /** Flags, sql_mode, the catalogue and the auto-increment settings, whose values look like the code of the character set. */
 const EARLIER = "0004040404" + "010404040404040404" + "0603737464" + "0304000400";
 
-function decoded(collation: number, hex: string): string {
+function decoded(collation: number, hex: string, earlier = EARLIER): string {
   const charset = Buffer.from([4, collation & 255, collation >> 8, 0, 0, 0, 0]);
-  return statementDecoder(Buffer.concat([Buffer.from(EARLIER, "hex"), charset])).decode(
+  return statementDecoder(Buffer.concat([Buffer.from(earlier, "hex"), charset])).decode(
     Buffer.from(hex, "hex"),
   );
 }
@@ -19,6 +19,11 @@ test("a statement is decoded in the character set that its event states, even if
   assert.equal(decoded(9, "e8"), "č");
   // The second byte is a backslash in ASCII.
   assert.equal(decoded(13, "955c"), "表");
+});
+
+test("the character set is found after character_set_collations", () => {
+  for (const collations of ["8300", "83022d00000921000008"])
+    assert.equal(decoded(8, "f6", EARLIER + collations), "ö");
 });
 
 test("every collation of a client has a decoder", () => {

@@ -3,7 +3,7 @@ import { TextDecoder } from "node:util";
 import mysql from "mysql2";
 
 /** The codes of the variables up to character_set_client, in the order in which the server writes them. */
-const [FLAGS, SQL_MODE, CATALOG, AUTO_INCREMENT, CHARSET] = [0, 1, 6, 3, 4];
+const [FLAGS, SQL_MODE, CATALOG, AUTO_INCREMENT, COLLATIONS, CHARSET] = [0, 1, 6, 3, 131, 4];
 /** By the number of a collation. The driver's types omit this table. */
 const ENCODINGS = (mysql as unknown as { CharsetToEncoding: readonly (string | undefined)[] })
   .CharsetToEncoding;
@@ -32,6 +32,7 @@ export function statementDecoder(variables: Buffer): TextDecoder {
   if (variables[offset] === SQL_MODE) offset += 9;
   if (variables[offset] === CATALOG) offset += 2 + variables.readUInt8(offset + 1);
   if (variables[offset] === AUTO_INCREMENT) offset += 5;
+  if (variables[offset] === COLLATIONS) offset += 2 + 4 * variables.readUInt8(offset + 1);
   const encoding =
     (variables[offset] === CHARSET ? ENCODINGS[variables.readUInt16LE(offset + 1)] : undefined) ?? "utf8";
   return new TextDecoder(LABELS[encoding] ?? encoding);

@@ -20,6 +20,7 @@ type Findings = Pick<
   | "lastGeneratedWrite"
   | "generatedTable"
   | "storedTables"
+  | "expendable"
   | "examinedTables"
 >;
 
