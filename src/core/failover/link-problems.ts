@@ -32,7 +32,6 @@ const longLinkProblems = ({ links }: Plan): LinkProblem[] =>
 
 function leaseProblems(plan: Plan, excessMs: number): LinkProblem[] {
   const { strategy } = plan;
-  if (strategy.kind === "distributed") return [];
   const timings = planLeaseTimings(plan);
   const links = `links of ${show(longestRoundTripMs(plan))}`;
   const grown = (key: keyof typeof LEASE_ROUND_TRIPS, lease = DEFAULT_LEASE_TIMINGS): number =>

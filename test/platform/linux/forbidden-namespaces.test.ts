@@ -56,8 +56,8 @@ for (const [name, [restriction, message]] of Object.entries(RESTRICTIONS))
   });
 
 const project = join(directory, "project");
-await mkdir(join(project, "test"), { recursive: true });
-await writeFile(join(project, "test/empty.test.ts"), "");
+await mkdir(join(project, "src"), { recursive: true });
+await writeFile(join(project, "src/empty.test.ts"), "");
 
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   "lab up": outlastCommand("lab", "up", "-f", "examples/postgresql-synchronous.yaml"),
