@@ -13,6 +13,7 @@ import { foreignOwner } from "../platform/runtime/files/file-owner.ts";
 import {
   listDirectory,
   makeDirectory,
+  readOptionalUserText,
   readText,
   removeTree,
   restrictToOwner,
@@ -24,6 +25,7 @@ import { memberProcess } from "./agent/member/process.ts";
 import { loadServiceProbe } from "./client-path/service-probe.ts";
 
 export interface HostFiles {
+  readonly readOptionalUserText: typeof readOptionalUserText;
   readonly readText: typeof readText;
   readonly writeFileAtomic: typeof writeFileAtomic;
   readonly appendFile: (path: string, text: string, options: { flush: true }) => Promise<void>;
@@ -57,6 +59,7 @@ export interface Host extends HostFiles, HostNetwork {
 }
 
 const systemHost: Host = {
+  readOptionalUserText,
   readText,
   writeFileAtomic,
   appendFile,

@@ -1,7 +1,6 @@
 // Wires together this site's workflows: accepting requests, driving the running workflow, and querying other sites for
 // its steps.
 import { orUnreadable } from "../../../platform/certificates/certificate-directory.ts";
-import { readOptionalUserText } from "../../../platform/runtime/files/files.ts";
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { sharedAgentToken } from "../../../platform/certificates/join-token.ts";
 import { join } from "node:path";
@@ -106,9 +105,7 @@ export interface WorkflowServices {
 /** Reads the token from the given file, or from the agent's own. A missing or empty file gets a new token. With a join token, all agents' own are the same. */
 export async function readAgentToken(tokenFile: string | null, dataDirectory: string): Promise<string> {
   const file = tokenFile ?? join(dataDirectory, "token");
-  const reading =
-    tokenFile === null ? currentHost().readText(file) : orUnreadable(readOptionalUserText(file), file);
-  const storedToken = (await reading)?.trim();
+  const storedToken = (await orUnreadable(currentHost().readOptionalUserText(file), file))?.trim();
   const sharedToken = tokenFile === null && hasReachedTlsStage("secured") ? sharedAgentToken() : null;
   if (storedToken !== undefined && storedToken !== "" && storedToken === (sharedToken ?? storedToken)) {
     if (tokenFile === null) await currentHost().restrictToOwner(file); // leave a given file's mode to its owner

@@ -43,6 +43,7 @@ function simulatedFiles({ machine, clock }: SimulatedProcess): HostFiles {
   }
   const textOf = (path: string) => (files.get(path) as string | undefined) ?? null;
   return {
+    readOptionalUserText: async (path) => textOf(path),
     readText: async (path) => textOf(path),
     writeFileAtomic: (path, content) => write(path, () => files.set(path, content)),
     appendFile: (path, text) => write(path, () => files.set(path, (textOf(path) ?? "") + text)),
