@@ -47,7 +47,7 @@ test("AUTO_INCREMENT on a keyed column is reported if it numbers rows that have 
     "SET binlog_alter_two_phase = ON", // The binlog then has each statement twice.
     ...CASES.map(({ table, change }) => `ALTER TABLE ${table} ${change}`),
   );
-  // The restore reads this name as Latin-1, so it cannot examine the table and reports it.
+  // The restore would report this table if it could not read its name.
   await server.sql("SET NAMES latin2", `CREATE TABLE shop.č ${KEYED}`, `ALTER TABLE shop.č ${MODIFY}`);
   await archiver.archiveBatch();
   const choice = chooseBackup(await rig.records("shop"), { kind: "latest" });
@@ -64,6 +64,6 @@ test("AUTO_INCREMENT on a keyed column is reported if it numbers rows that have 
   assert.deepEqual(different, ["Nulls", "shop.`ze``ro`"]);
   assert.deepEqual(
     problems.map(({ code, severity = "failing", what }) => [code, severity, /`shop`\.(\S+)/.exec(what)?.[1]]),
-    ["`Nulls`", "`ze``ro`", "`è`"].map((table) => ["BINLOG_HAS_STATEMENTS", "unknown", table]),
+    ["`Nulls`", "`ze``ro`"].map((table) => ["BINLOG_HAS_STATEMENTS", "unknown", table]),
   );
 });

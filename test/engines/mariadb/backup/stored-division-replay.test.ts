@@ -64,8 +64,8 @@ test("every table whose stored division a statement recomputes is reported", asy
     ],
   );
   const recomputed = "altered copied indexed optimized renamed repaired unindexed č".split(" ");
-  // A table that was renamed or copied is reported under its first name.
-  assert.deepEqual(reported, "altered indexed old optimized repaired unindexed untouched č".split(" "));
+  // A table that was renamed or copied is reported under both names.
+  assert.deepEqual(reported, [...recomputed, "old", "untouched"].toSorted());
   // REPAIR TABLE rebuilds this intact table on MariaDB 11.8, but not on 10.11.
   const isRebuilt = (table: string) => table !== "repaired";
   assert.deepEqual(different.filter(isRebuilt), recomputed.filter(isRebuilt));
