@@ -11,6 +11,7 @@ import {
 import {
   inheritedColumnsOf,
   readSeenColumns,
+  recordSeenColumns,
   seenColumnProblems,
 } from "../../../src/engines/mariadb/generated-columns/seen-columns.ts";
 import { searchSite } from "../../../src/engines/mariadb/generated-columns/site-search.ts";
@@ -165,6 +166,12 @@ test("a promoted site searches what it applied as a replica, and afterwards only
   // Without a checkpoint, nothing shows what a dropped table had.
   await rm(checkpointFileOf(site.datadir));
   assert.equal(await site.foundAfter("FLUSH BINARY LOGS", "DROP TABLE spans"), "*.*");
+
+  // That doubt does not spread to copies of a definition.
+  await recordSeenColumns(site.datadir, ["*.*"]);
+  assert.equal(await site.foundAfter("CREATE TABLE copied LIKE plain"), "*.*");
+
+  assert.equal(await site.foundAsPrimary(create("mysql.mine")), "mysql.mine");
 });
 
 test("what release 0.1.0 has reported or had yet to search stays reported", async () => {

@@ -43,10 +43,12 @@ function learn(names: ColumnNames, { dependent, inputs }: ClassifiedColumns): vo
   for (const name of inputs) names.inputs.add(name);
 }
 
-const COLUMNS = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, EXTRA AS extra,
+const COLUMNS = `SELECT TABLE_SCHEMA AS db, CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, EXTRA AS extra,
   IFNULL(GENERATION_EXPRESSION, '') AS expression FROM information_schema.COLUMNS
-  WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys', 'mysql', 'outlast')
+  WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys')
   AND (IS_GENERATED = 'ALWAYS' OR DATA_TYPE LIKE '%date%' OR DATA_TYPE LIKE '%time%')`;
+/** Their own tables have no generated columns, and the names of their DATETIME columns must not count against users' tables. */
+const SYSTEM_DATABASES = new Set(["mysql", "outlast"]);
 
 function listedDefinition({
   name,
@@ -72,6 +74,8 @@ export async function listDependentColumns(
   let hasStored = false;
   for (const [table, rows] of Map.groupBy(await query(COLUMNS), ({ owner }) => String(owner))) {
     const columns = rows.map(listedDefinition);
+    const isSystem = SYSTEM_DATABASES.has(String(rows[0]?.["db"]));
+    if (isSystem && columns.every(({ expression }) => expression === null)) continue;
     const classified = classifyColumns(columns);
     learn(names, classified);
     hasStored ||= columns.some(({ isStored }) => isStored);

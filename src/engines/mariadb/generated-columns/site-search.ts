@@ -4,7 +4,7 @@
 // since its checkpoint. A primary needs no such search: it has the original values, and its replicas report.
 import { join } from "node:path";
 import { type Problem, unverified } from "../../../core/problem.ts";
-import { orThrow } from "../../../core/outcome.ts";
+import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
@@ -19,6 +19,7 @@ import {
 } from "../backup/binlog/position.ts";
 import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
+import type { MariadbPool } from "../connection/pool.ts";
 import { BINLOG_NAME, mariadbLayout } from "../layout.ts";
 import { storeUnloggedLines } from "../replication/stored-texts.ts";
 import { loggedStatements, readBinlogEnd } from "../status/logged-statements.ts";
@@ -80,6 +81,28 @@ export async function searchLoadedClone(stagingDirectory: string, clone: Mariadb
 }
 
 /**
+ * A primary of release 0.1.0 has no checkpoint. This writes one before the site replicates or is reseeded. `server` runs on the data of a
+ * site that has applied nothing since it was the primary. If a query fails, the site stays unsearched, which errs towards reporting.
+ */
+export async function searchFormerPrimary(
+  datadir: string,
+  server: Pick<MariadbPool, "query">,
+  signal: AbortSignal,
+): Promise<void> {
+  if ((await fileSize(checkpointFileOf(datadir))) !== null) return;
+  await migrateEarlierSearch(datadir, false);
+  try {
+    await withTimeout(QUERY_MAX_MS, signal, (deadline) =>
+      searchLoadedClone(datadir, async (text) =>
+        orThrow(await server.query({ text, readOnly: true }, deadline)),
+      ),
+    );
+  } catch (cause) {
+    if (!(cause instanceof OutlastError)) throw cause;
+  }
+}
+
+/**
  * Returns the dependent columns that the server has now. `listed` is the previous result, or null. If this throws, the next search reads
  * the same statements again.
  */
@@ -103,7 +126,7 @@ export async function searchSite(
   const names = {
     dependent: new Set(checkpoint?.dependent),
     inputs: new Set(checkpoint?.inputs),
-    stored: new Set(await readSeenColumns(datadir)),
+    stored: new Set((await readSeenColumns(datadir)).filter((name) => name !== UNKNOWN_COLUMNS)),
   };
   const current = (await listDependentColumns(query, names)).dependent;
   await recordSeenColumns(datadir, current);

@@ -39,6 +39,7 @@ import {
 } from "./gtid.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { listBinlogFiles, readClusterIdentity, writeClusterIdentity } from "../data/identity.ts";
+import { searchFormerPrimary } from "../generated-columns/site-search.ts";
 import { mariadbLayout } from "../layout.ts";
 import { queryMariadbStatus, isMariadbStandby } from "../status/member.ts";
 import { hasDiverged } from "../status/replica-position.ts";
@@ -197,13 +198,16 @@ export async function rewindMariadb(
     signal,
     async (maintenanceConnections, _socketFile, bounded) => {
       const result = await queryMariadbStatus(maintenanceConnections, bounded);
-      if (result.kind === "known") return done(result.value);
-      return definiteFailure(
-        "NOT_STARTED_ALONE",
-        result.reason,
-        where,
-        "check alone.log, next to the data directory",
-      );
+      if (result.kind !== "known")
+        return definiteFailure(
+          "NOT_STARTED_ALONE",
+          result.reason,
+          where,
+          "check alone.log, next to the data directory",
+        );
+      if (member.hasUserDatabases === true && result.value.timelines.at(-1)?.server === ownServer)
+        await searchFormerPrimary(datadir, maintenanceConnections, bounded);
+      return done(result.value);
     },
   );
   if (recovered.kind !== "done") return recovered;

@@ -103,6 +103,22 @@ describe("cloning a former MariaDB primary", () => {
     assert.deepEqual(await clone(), NOTHING_KEPT);
   });
 
+  test("a rewind searches a former primary of release 0.1.0, which has no checkpoint", async () => {
+    await failOver();
+    await rm(dataFile(replica, "outlast.examined"));
+    await sql(primary, "CREATE TABLE app.brief (a INT PRIMARY KEY)", "DROP TABLE app.brief");
+    const divergentFile = `${replica.spec.memberDirectory}-divergent.txt`;
+    expectDone(await replica.perform({ kind: "rewind", source: primary.spec, divergentFile }, 120_000));
+    assert.equal((await readCheckpoint(dataFile(replica, "")))?.isPrimary, false);
+    assert.equal(await uniqueValues(), null);
+    await startReplica();
+    await cluster.until("the replica has searched its binlog", WITHIN_MS, async () => {
+      await waitUntilResponding(replica);
+      return (await readCheckpoint(dataFile(replica, "")))?.ddlCount ?? null;
+    });
+    assert.equal(await problemOf(replica, "GENERATED_VALUES_DIFFER"), null);
+  });
+
   test("keeps the data of a member that was never searched", async () => {
     await failOver();
     await rm(dataFile(replica, "outlast.examined"));
@@ -206,6 +222,19 @@ describe("cloning a former MariaDB primary", () => {
     assert.match((await clone()).notice ?? "", /app\.late/);
     await sql(primary, "DROP TABLE app.late");
     await clone();
+  });
+
+  test("keeps generated values that only the rewind has found on a former primary of release 0.1.0", async () => {
+    await sql(primary, "CREATE TABLE app.unseen (a INT, s CHAR(40) AS (a / 7) STORED) ENGINE = Aria");
+    await failOver();
+    for (const name of ["outlast.examined", "outlast.uncompared"])
+      await rm(dataFile(replica, name), { force: true });
+    await sql(primary, "DROP TABLE app.unseen");
+    const divergentFile = join(replica.spec.memberDirectory, "divergent-unseen.txt");
+    expectDone(await replica.perform({ kind: "rewind", source: primary.spec, divergentFile }, 120_000));
+    assert.match(await readFile(dataFile(replica, "outlast.uncompared"), "utf8"), /app\.unseen\.s/);
+    const { aside = "" } = await clone();
+    assert.ok((await readFile(join(aside, "data", "app", "unseen.frm"))).length > 0);
   });
 
   test("a former primary reports a table that a migration has rebuilt before it could be compared", async () => {
