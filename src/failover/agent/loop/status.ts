@@ -108,6 +108,12 @@ export const openFenceEpoch = ({
 }: Pick<AgentObservations, "lastConfirmation" | "fenceMs" | "nowMs">): number | null =>
   lastConfirmation !== null && nowMs - lastConfirmation.atMs < fenceMs ? lastConfirmation.epoch : null;
 
+const observationJson = ({ alarms, problems, ...rest }: MemberObservation) => ({
+  ...rest,
+  alarms: [...alarms],
+  ...(problems === undefined ? {} : { problems: problems.map(siteProblemJson) }),
+});
+
 export function failoverAgentStatus(observations: AgentObservations): AgentStatus {
   const { site, installed, state, observed, pid, hasData, metadata, frontend, nowMs } = observations;
   const {
@@ -126,9 +132,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       attached: false,
       data: hasData ? "present" : "empty",
       observed:
-        observed.kind === "known"
-          ? { ...observed, value: { ...observed.value, alarms: [...observed.value.alarms] } }
-          : observed,
+        observed.kind === "known" ? { ...observed, value: observationJson(observed.value) } : observed,
     },
     recovery: {
       primaryship: epochStatusOf(state.view),
