@@ -1,7 +1,7 @@
 // Reads the values of connection options, and refuses those that are invalid or cannot be honoured.
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
-import { readUserText } from "../../platform/runtime/files/files.ts";
+import { readPemText } from "../../platform/runtime/files/files.ts";
 
 export const invalidOption = (what: string, where: string, next: string): OutlastError =>
   definiteError("TARGET_OPTION", 2, what, where, next);
@@ -38,16 +38,21 @@ export function parseTimeoutOption(name: string, seconds: string, where: string)
 
 export const TLS_VERSIONS = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
 
-/** Throws TARGET_FILE (exit 2). `what` describes the file, for example "the CA file (SSL_CERT_FILE)". */
-export async function readOptionFile(path: string, what: string, where: string): Promise<string> {
+/** Throws TARGET_FILE (exit 2). `what` describes the file, for example "the CA file (SSL_CERT_FILE)". Pass `read` unless the file is PEM. */
+export async function readOptionFile(
+  path: string,
+  what: string,
+  where: string,
+  read: (path: string) => Promise<string> = readPemText,
+): Promise<string> {
   try {
-    return await readUserText(path);
+    return await read(path);
   } catch (cause) {
     throw unreadableFile(what, where, cause);
   }
 }
 
-/** Reads the file that the option `name` names, or returns undefined if the option is absent. */
+/** Reads the PEM file that the option `name` names, or returns undefined if the option is absent. */
 export async function readFileOfOption(
   options: ReadonlyMap<string, string>,
   name: string,

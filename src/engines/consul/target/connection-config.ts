@@ -1,5 +1,6 @@
 // Resolves Consul's agents and credentials from the URL, falling back to the consul command's environment variables.
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
+import { readUserText } from "../../../platform/runtime/files/files.ts";
 import {
   invalidOption,
   parseBooleanOption,
@@ -136,7 +137,7 @@ async function tokenOf(
   if (urlToken !== undefined) return headerCredential(urlToken, "the token", where);
   const path = env["CONSUL_HTTP_TOKEN_FILE"];
   if (path) {
-    const text = await readOptionFile(path, "the token file (CONSUL_HTTP_TOKEN_FILE)", where);
+    const text = await readOptionFile(path, "the token file (CONSUL_HTTP_TOKEN_FILE)", where, readUserText);
     return headerCredential(text.trim(), "the token in CONSUL_HTTP_TOKEN_FILE", where);
   }
   const token = env["CONSUL_HTTP_TOKEN"];

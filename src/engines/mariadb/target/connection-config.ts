@@ -2,7 +2,7 @@
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SslOptions } from "mysql2";
-import { readText, readUserText } from "../../../platform/runtime/files/files.ts";
+import { readPemText, readText } from "../../../platform/runtime/files/files.ts";
 import type { TargetOptions } from "../../contracts/engine.ts";
 import {
   parseBooleanOption,
@@ -115,7 +115,7 @@ async function tlsOf(mode: Mode, options: OptionValues, where: string): Promise<
     const path = options.get(option);
     if (path === undefined || path === "") return undefined;
     try {
-      return await readUserText(path);
+      return await readPemText(path);
     } catch (cause) {
       throw unreadableFile("a file that the connection needs", where, cause);
     }

@@ -1,6 +1,6 @@
 // Collects connection parameters with libpq's precedence: the connection string, then the service file, then the environment.
 import { join } from "node:path";
-import { readText } from "../../../platform/runtime/files/files.ts";
+import { readText, readUserText } from "../../../platform/runtime/files/files.ts";
 import type { TargetOptions } from "../../contracts/engine.ts";
 import { readOptionFile, invalidOption } from "../../connection-string/option-values.ts";
 import { redactedUrl, type TargetUrl } from "../../connection-string/target-url.ts";
@@ -40,7 +40,7 @@ async function serviceOf(name: string, { url, env, home }: TargetOptions) {
   for (const file of files) {
     const text =
       file === serviceFile
-        ? await readOptionFile(file, "the service file (PGSERVICEFILE)", redactedUrl(url))
+        ? await readOptionFile(file, "the service file (PGSERVICEFILE)", redactedUrl(url), readUserText)
         : await readText(file).catch((cause: unknown) => {
             throw invalidOption(
               `the service file cannot be read: ${String(cause)}`,

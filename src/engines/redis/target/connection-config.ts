@@ -7,7 +7,7 @@
 import type { ConnectionOptions } from "node:tls";
 import type { OutlastError } from "../../../core/outcome.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import { readUserText } from "../../../platform/runtime/files/files.ts";
+import { readPemText } from "../../../platform/runtime/files/files.ts";
 import type { TargetOptions } from "../../contracts/engine.ts";
 import { redactedUrl, type TargetHost } from "../../connection-string/target-url.ts";
 import { invalidOption } from "../../connection-string/option-values.ts";
@@ -106,7 +106,7 @@ async function tlsOf(
   const file = async (name: string) => {
     const path = option(name);
     if (path === undefined) return undefined;
-    return await readUserText(path).catch((cause: unknown) => {
+    return await readPemText(path).catch((cause: unknown) => {
       throw refused(
         `could not read ${name}: ${errorMessage(cause)}`,
         "check that the file exists and is readable",

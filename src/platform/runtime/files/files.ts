@@ -68,6 +68,9 @@ export async function syncDirectory(path: string): Promise<void> {
 /** Reads a user-supplied text file. Throws InvalidUtf8Error, and any file system error, including a missing file. */
 export const readUserText = async (path: string): Promise<string> => decodeText(await readFile(path));
 
+/** Like `readUserText`, but for certificates and keys: PEM is ASCII, and the comments around it may have any encoding. */
+export const readPemText = async (path: string): Promise<string> => decodeLossy(await readFile(path));
+
 /** Returns null if the file does not exist, or if it is in /proc and its process exits. Other errors throw. */
 export async function readBytes(path: string): Promise<Buffer | null> {
   try {
