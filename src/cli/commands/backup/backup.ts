@@ -39,7 +39,7 @@ import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { loadPlan } from "../../../plan/load.ts";
 import { loadTlsIdentity, reloadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
-import { numberBetween } from "../../options/parsers.ts";
+import { collect, numberBetween } from "../../options/parsers.ts";
 import {
   allowAnonymousOption,
   exporterSiteOption,
@@ -70,8 +70,8 @@ const expendableOption = (): Option =>
   new Option(
     "--expendable <entry>",
     "accept that a MariaDB restore may compute other values for a stored generated column, as in 'column shop.orders.share' (repeatable; default: from the plan)",
-  ).argParser((entry: string, previous: readonly string[] = []) => {
-    if (/^column .+$/.test(entry)) return [...previous, entry];
+  ).argParser((entry: string, previous: readonly string[] | undefined) => {
+    if (/^column .+$/.test(entry)) return collect(entry, previous);
     throw new InvalidArgumentError("expected 'column DATABASE.TABLE.NAME'");
   });
 
