@@ -1,6 +1,7 @@
 // Defines the records that determine which site may serve a workload, shared by store, recovery, agent and fences. An
 // epoch is the number of a primary term, and increases by one with each failover or switchover. A forced recovery skips
 // to a new range (epoch-generations.ts).
+import type { LogTrust } from "./log-doubts.ts";
 
 /** The lease's duration and the failure detection timeouts, in ms. docs/explanation/failover.md explains each. */
 export interface LeaseTimings {
@@ -125,7 +126,7 @@ export interface SynchronousSet {
 export type LogHistory = readonly { readonly branch: number; readonly upTo: number }[];
 
 /** Proof that a site has stopped replicating from all older epochs, with its final log position. */
-export interface SealRecord {
+export interface SealRecord extends LogTrust {
   readonly site: string;
   readonly epoch: number;
   readonly history: LogHistory;
@@ -135,18 +136,6 @@ export interface SealRecord {
   readonly unpromotable?: true | undefined;
   /** The site could serve only some clients, so it is promoted only as a last resort. Kept current in the same way. */
   readonly impaired?: true | undefined;
-  /** The log may lack commits that this site acknowledged as a standby, so it does not count towards the required seals. */
-  readonly incomplete?: true | undefined;
-  /** The site has lost flushed writes, so its seal does not count even if it was the primary. */
-  readonly reverted?: true | undefined;
-  /** Like `reverted`, but the loss shows in `history`, so the log can still be compared with others. */
-  readonly shortened?: true | undefined;
-  /** The last primary has restarted since it served, so it may have been rolled back by less than `shortened` can show. */
-  readonly restarted?: true | undefined;
-  /** Like `restarted`, but the failover neither waits nor chooses differently. It only records what it could not check. */
-  readonly restartedWithoutWait?: true | undefined;
-  /** Like `restartedWithoutWait`, for a voter that has not caught up with the primary since it restarted. */
-  readonly restartedVoter?: true | undefined;
 }
 
 /** What each site is known to have had on disk. The primary of `epoch` writes it with its renewals. */

@@ -47,7 +47,7 @@ test("the old primary's seal on the recorded branch is enough by itself", () => 
 });
 
 test("a shortened log does not count towards the required seals, but is still compared by its length", () => {
-  const seals = [{ ...seal("paris", on4(100)), shortened: true } as const, seal("london", on4(90))];
+  const seals = [{ ...seal("paris", on4(100)), doubts: ["shortened"] } as const, seal("london", on4(90))];
   assert.equal(choose(seals).kind, "wait");
   const accepted = choose(seals, { acceptedLoss: { by: "operator", reason: "test", upTo: 100 } });
   assert.deepEqual(accepted, { kind: "chosen", primary: "paris", dataLoss: "unknown" });
@@ -56,7 +56,7 @@ test("a shortened log does not count towards the required seals, but is still co
 });
 
 test("an old primary that has lost flushed writes is promoted only if the loss is accepted", () => {
-  const seals = [{ ...seal("paris", on4(100)), reverted: true } as const];
+  const seals = [{ ...seal("paris", on4(100)), doubts: ["reverted"] } as const];
   assert.equal(choose(seals).kind, "wait");
   const acceptedLoss = { by: "operator", reason: "the peer is gone" };
   assert.deepEqual(choose(seals, { acceptedLoss }), {
@@ -72,7 +72,7 @@ test("a site that has lost flushed writes is passed over, whatever its position 
       ["frankfurt", "paris"],
       ["paris", "frankfurt"],
     ] as const) {
-      const seals = [{ ...seal(reverted, on4(upTo)), reverted: true } as const, seal(intact, on4(100))];
+      const seals = [{ ...seal(reverted, on4(upTo)), doubts: ["reverted"] } as const, seal(intact, on4(100))];
       for (const record of [{}, { handedOverAt: 100 }])
         assert.deepEqual(choose([...seals, seal("london", on4(90))], record), {
           kind: "chosen",
@@ -83,7 +83,7 @@ test("a site that has lost flushed writes is passed over, whatever its position 
 });
 
 test("a site that has lost flushed writes neither reaches a handover nor stands in for an unpromotable one", () => {
-  const reverted = { ...seal("frankfurt", on4(100)), reverted: true } as const;
+  const reverted = { ...seal("frankfurt", on4(100)), doubts: ["reverted"] } as const;
   assert.equal(choose([reverted], { handedOverAt: 100 }).kind, "wait");
   assert.equal(choose([reverted, { ...seal("paris", on4(100)), unpromotable: true }]).kind, "wait");
 });
@@ -91,7 +91,7 @@ test("a site that has lost flushed writes neither reaches a handover nor stands 
 test("with an accepted loss, a reverted site needs a higher position than an intact site or the estimate", () => {
   const accepted = { by: "operator", reason: "the primary served alone" };
   const primaryOf = (revertedUpTo: number, others: SealRecord[], upTo?: number) => {
-    const seals = [{ ...seal("paris", on4(revertedUpTo)), reverted: true } as const, ...others];
+    const seals = [{ ...seal("paris", on4(revertedUpTo)), doubts: ["reverted"] } as const, ...others];
     const choice = choose(seals, { acceptedLoss: { ...accepted, upTo } });
     return choice.kind === "chosen" ? choice.primary : null;
   };
@@ -101,7 +101,7 @@ test("with an accepted loss, a reverted site needs a higher position than an int
 });
 
 test("a restarted replica outside the synchronous set is passed over, even with the highest position", () => {
-  const restarted = { ...seal("rome", on4(101)), incomplete: true } as const;
+  const restarted = { ...seal("rome", on4(101)), doubts: ["incomplete"] } as const;
   assert.deepEqual(choose([restarted, seal("frankfurt", on4(100)), seal("london", on4(90))]), {
     kind: "chosen",
     primary: "frankfurt",

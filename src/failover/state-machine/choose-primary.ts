@@ -8,6 +8,13 @@ import type {
   SealRecord,
   LogHistory,
 } from "../../core/failover/epoch-records.ts";
+import {
+  hasDoubt,
+  isCompleteLog,
+  type LogTrust,
+  revertedLast,
+  withDoubt,
+} from "../../core/failover/log-doubts.ts";
 import { usableLogs } from "./promotable.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 
@@ -19,9 +26,6 @@ export type PrimaryChoice =
       readonly dataLoss: "none" | "unknown";
     }
   | { readonly kind: "wait"; readonly reason: string };
-
-export const isCompleteSeal = ({ incomplete, reverted, shortened }: SealRecord): boolean =>
-  incomplete !== true && reverted !== true && shortened !== true;
 
 export function choosePrimary(
   rules: SafetyRules,
@@ -35,8 +39,8 @@ export function choosePrimary(
     unpromotable === true && synchronousSet.standbys.includes(site);
   const seals = storedSeals.map(
     (seal): SealRecord =>
-      seal.restarted === true && isAheadOfPrimary(rules, synchronousSet, storedSeals, isBarredVoter)
-        ? { ...seal, shortened: true }
+      hasDoubt(seal, "restarted") && isAheadOfPrimary(rules, synchronousSet, storedSeals, isBarredVoter)
+        ? withDoubt(seal, "shortened")
         : seal,
   );
   const { acceptedLoss, handedOverAt: handoverPosition = null } = epochRecord;
@@ -45,7 +49,7 @@ export function choosePrimary(
     return endPosition === null ? [] : [{ ...seal, endPosition }];
   });
   // A reverted log's position does not show what it lacks, so it is a candidate only if a loss is accepted.
-  const intactSeals = sealsOnBranch.filter(({ reverted }) => reverted !== true);
+  const intactSeals = sealsOnBranch.filter((seal) => !hasDoubt(seal, "reverted"));
   const sealsPastHandover = intactSeals.filter(
     ({ endPosition, unpromotable }) =>
       unpromotable !== true &&
@@ -55,10 +59,12 @@ export function choosePrimary(
   // A restarted MariaDB replica can lack a transaction of one GTID domain, yet lead by those of another. If it is a voter,
   // the old primary's seal is needed anyway.
   const trustedSeals = intactSeals.filter(
-    ({ site, incomplete }) =>
-      incomplete !== true || site === synchronousSet.primary || synchronousSet.standbys.includes(site),
+    (seal) =>
+      !hasDoubt(seal, "incomplete") ||
+      seal.site === synchronousSet.primary ||
+      synchronousSet.standbys.includes(seal.site),
   );
-  const countedSeals = usableLogs(rules, trustedSeals).filter(({ shortened }) => shortened !== true);
+  const countedSeals = usableLogs(rules, trustedSeals).filter((seal) => !hasDoubt(seal, "shortened"));
   const hasAllWrites = sealsPastHandover.length > 0 || rules.hasEnoughSeals(synchronousSet, countedSeals);
   const promotableSeals = (hasAllWrites ? trustedSeals : sealsOnBranch).filter(
     ({ unpromotable }) => unpromotable !== true,
@@ -71,7 +77,7 @@ export function choosePrimary(
   if (!hasAllWrites && acceptedLoss === null)
     return {
       kind: "wait",
-      reason: `only ${seals.filter(isCompleteSeal).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
+      reason: `only ${seals.filter(isCompleteLog).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
     };
   const rank = ({ site }: { readonly site: string }) => {
     const index = preferredSites.indexOf(site);
@@ -79,7 +85,7 @@ export function choosePrimary(
   };
   // The log past the handover position holds no acknowledged writes, so all sites that reach it are equally good.
   const rankedSeals = (sealsPastHandover.length > 0 ? sealsPastHandover : promotableSeals).toSorted(
-    (a, b) => Number(a.reverted === true) - Number(b.reverted === true) || rank(a) - rank(b),
+    (a, b) => revertedLast(a, b) || rank(a) - rank(b),
   );
   const bestLog = sealsPastHandover.length > 0 ? rankedSeals[0] : longestLog(rules, rankedSeals);
   if (bestLog === undefined) {
@@ -99,7 +105,7 @@ export function choosePrimary(
       reason: `the most advanced site is at log position ${bestLog.endPosition}, but the data loss was estimated for position ${assumedEndPosition}`,
     };
   if (
-    bestLog.reverted === true &&
+    hasDoubt(bestLog, "reverted") &&
     assumedEndPosition !== undefined &&
     !rules.isAhead(bestLog.endPosition, assumedEndPosition)
   )
@@ -163,10 +169,9 @@ function isAheadOfPrimary(
   return primaryEnd !== undefined && endsOf(isSelected).some((end) => rules.isAhead(end, primaryEnd));
 }
 
-interface SiteLogEnd {
+interface SiteLogEnd extends LogTrust {
   readonly site: string;
   readonly endPosition: number;
-  readonly reverted?: true | undefined;
 }
 
 const longestLog = (rules: SafetyRules, logEnds: readonly SiteLogEnd[]): SiteLogEnd | undefined =>

@@ -787,7 +787,7 @@ const namedByParis = (steps: readonly (readonly [number, ClusterView["seals"]])[
 test("a restarted primary that seals first is not chosen before a voter that has more log", () => {
   const paris = sealOfParis(down);
   const two = { ...paris, ...storedSeal("frankfurt", {}) };
-  for (const flags of [{}, { impaired: true }, { incomplete: true }]) {
+  for (const flags of [{}, { impaired: true }, { doubts: ["incomplete"] }]) {
     const all = { ...two, ...storedSeal("london", { ...flags, history: [{ branch: 1, upTo: 110 }] }) };
     const steps = [paris, two, all].map((seals, index) => [index * 1_000, seals] as const);
     assert.deepEqual(namedByParis(steps), ["london"], JSON.stringify(flags));
@@ -847,7 +847,7 @@ const uncheckedAfterWait: (...args: Parameters<typeof namedAfterWait>) => unknow
 test("a restarted primary that resumes records the voters that may have more acknowledged writes", () => {
   const two = { ...sealOfParis(down), ...storedSeal("frankfurt", {}) };
   assert.deepEqual(uncheckedAfterWait(two), { london: 1 });
-  assert.deepEqual(uncheckedAfterWait({ ...two, ...storedSeal("london", { incomplete: true }) }), {
+  assert.deepEqual(uncheckedAfterWait({ ...two, ...storedSeal("london", { doubts: ["incomplete"] }) }), {
     london: 1,
   });
   assert.equal(uncheckedAfterWait({ ...two, ...storedSeal("london", {}) }), undefined);
@@ -886,7 +886,7 @@ test("a restart is unverifiable if the chosen voter may lack commits that it ack
     const named = namedAfterWait({ ...sealOfParis(down), ...london }, {}, { standbys: ["london"] });
     return [named.primary, named.unverifiableRestart];
   };
-  assert.deepEqual(namedWith({ incomplete: true }), ["london", true]);
+  assert.deepEqual(namedWith({ doubts: ["incomplete"] }), ["london", true]);
   assert.deepEqual(namedWith({}), ["london", undefined]);
 });
 
@@ -930,11 +930,19 @@ test("a named site is not promoted if it has less than its seal shows, and lets 
   assert.deepEqual(outcomeWith({ logHistory: [{ branch: 0, upTo: 500 }] }), yields);
   assert.deepEqual(outcomeWith(shorter, { replayed: 100 }), yields);
   assert.deepEqual(outcomeWith(shorter, { replayed: 99 }), proceeds, "a restart drops a torn record");
-  assert.deepEqual(outcomeWith({}, { replayed: 120, shortened: true }), proceeds, "the loss was accepted");
+  assert.deepEqual(
+    outcomeWith({}, { replayed: 120, doubts: ["shortened"] }),
+    proceeds,
+    "the loss was accepted",
+  );
   assert.deepEqual(outcomeWith({ logHistory: [] }), yields, "the end of its log is unknown");
   assert.deepEqual(outcomeWith({ flushCounter: 4 }), yields);
   assert.deepEqual(outcomeWith({ flushCounter: 5 }), proceeds);
-  assert.deepEqual(outcomeWith({ flushCounter: 4 }, { reverted: true }), proceeds, "the loss was accepted");
+  assert.deepEqual(
+    outcomeWith({ flushCounter: 4 }, { doubts: ["reverted"] }),
+    proceeds,
+    "the loss was accepted",
+  );
   assert.deepEqual(outcomeWith({}, { history: [] }), proceeds, "a cold site may have sealed without a log");
   assert.deepEqual(outcomeWith({ ...shorter, role: "primary" }), proceeds, "a promotion drops a torn record");
 });
@@ -944,10 +952,10 @@ test("a site that has less than it replayed in an earlier attempt of the failove
     const sealed = { sealedEpoch: 3, logHistory: [{ branch: 1, upTo }], replayedPosition: upTo, ...member };
     const sealing = view({ epoch: { epoch: 3, phase: "sealing", primary: null }, seals: stored });
     const [swap] = swapsAfter(site("london", { ...standby, ...sealed }), [[0, sealing]]);
-    return [swap?.write.seal?.shortened, swap?.write.seal?.replayed];
+    return [swap?.write.seal?.doubts, swap?.write.seal?.replayed];
   };
   const earlier = storedSeal("london", { replayed: 98 });
-  assert.deepEqual(sealWith(95, earlier), [true, 98]);
+  assert.deepEqual(sealWith(95, earlier), [["shortened"], 98]);
   assert.deepEqual(sealWith(98, earlier), [undefined, 98], "a restart drops a torn record");
   assert.deepEqual(sealWith(95, earlier, { attachedEpoch: 2 }), [undefined, 95], "it was rewound");
   assert.deepEqual(sealWith(95, storedSeal("london", { replayed: 98 }, 1)), [undefined, 95]);
@@ -1017,7 +1025,7 @@ test("a first start that is abandoned does not count as a restart", () => {
   });
   const member = { ...standby, sealedEpoch: 2, followedEpoch: null };
   const [swap] = swapsAfter(site("paris", member, CHECKS_RESTARTS), [[0, sealing]]);
-  assert.deepEqual([swap?.purpose, swap?.write.seal?.restarted], ["seal", undefined]);
+  assert.deepEqual([swap?.purpose, swap?.write.seal?.doubts], ["seal", undefined]);
 });
 
 test("later epochs keep the unchecked voters, because one may return after any number of failovers", () => {
@@ -1030,24 +1038,34 @@ test("later epochs keep the unchecked voters, because one may return after any n
 });
 
 test("a voter marks its seal if it has restarted, unless an earlier seal of the failover would show a rollback", () => {
-  const flagWith = (member: Partial<MemberReport>, stored: ClusterView["seals"] = {}, opened = {}) => {
+  const doubtsWith = (member: Partial<MemberReport>, stored: ClusterView["seals"] = {}, opened = {}) => {
     const sealing = view({ epoch: { epoch: 3, phase: "sealing", primary: null }, seals: stored, opened });
     const report = { ...standby, sealedEpoch: 3, replayedPosition: 100, ...member };
     const [swap] = swapsAfter(site("london", report), [[0, sealing]]);
-    return (swap?.write.seal ?? assert.fail("no seal")).restartedVoter;
+    return (swap?.write.seal ?? assert.fail("no seal")).doubts;
   };
-  const restarted = { isLogUnverified: true } as const;
-  assert.deepEqual([flagWith({}), flagWith(restarted)], [undefined, true]);
-  assert.equal(flagWith(restarted, {}, { standbys: ["frankfurt"] }), undefined, "it acknowledged nothing");
-  assert.equal(flagWith(restarted, {}, { epoch: 0 }), undefined);
-  assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98 })), undefined);
-  assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98, restartedVoter: true })), true);
-  assert.equal(flagWith(restarted, storedSeal("london", {}, 3)), true, "a volume's seal is written again");
+  const restarted = { logDoubt: "unverified" } as const;
+  assert.deepEqual([doubtsWith({}), doubtsWith(restarted)], [undefined, ["restartedVoter"]]);
+  assert.equal(doubtsWith(restarted, {}, { standbys: ["frankfurt"] }), undefined, "it acknowledged nothing");
+  assert.equal(doubtsWith(restarted, {}, { epoch: 0 }), undefined);
+  assert.equal(doubtsWith(restarted, storedSeal("london", { replayed: 98 })), undefined);
+  assert.deepEqual(
+    doubtsWith(restarted, storedSeal("london", { replayed: 98, doubts: ["restartedVoter"] })),
+    ["restartedVoter"],
+  );
+  assert.deepEqual(
+    doubtsWith(restarted, storedSeal("london", {}, 3)),
+    ["restartedVoter"],
+    "a volume's seal is written again",
+  );
 });
 
 test("a failover records a restarted voter unless the sites that kept running have every acknowledged write", () => {
-  const standbys = { ...storedSeal("frankfurt", {}), ...storedSeal("london", { restartedVoter: true }) };
-  const withoutPrimaryLog = { ...storedSeal("paris", { shortened: true }), ...standbys };
+  const standbys = {
+    ...storedSeal("frankfurt", {}),
+    ...storedSeal("london", { doubts: ["restartedVoter"] }),
+  };
+  const withoutPrimaryLog = { ...storedSeal("paris", { doubts: ["shortened"] }), ...standbys };
   const doubtsOf = (...args: Parameters<typeof namedAfterWait>) => {
     const { unverifiableRestart, restartedVoters, uncheckedVoters } = namedAfterWait(...args);
     return [unverifiableRestart, restartedVoters, uncheckedVoters];

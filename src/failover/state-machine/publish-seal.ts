@@ -1,8 +1,9 @@
 // Proposes the swaps that write this site's seal record: its final log position, and whether it can be promoted. Pure.
 import type { SealRecord } from "../../core/failover/epoch-records.ts";
+import { hasDoubt } from "../../core/failover/log-doubts.ts";
+import { sealedLogTrust } from "./own-log-trust.ts";
 import { isImpaired } from "./promotable.ts";
-import { restartFlags } from "./restarted-primary.ts";
-import { isReverted, isShortened, replayedBySeal } from "./reverted.ts";
+import { replayedBySeal } from "./reverted.ts";
 import type { ProposedSwap, SwapContext } from "./swap-context.ts";
 
 type PromotionFlags = Pick<SealRecord, "unpromotable" | "impaired">;
@@ -56,17 +57,14 @@ export function publishSeal(context: SwapContext): ProposedSwap | null {
       ? {}
       : { replayed: Math.max(member.replayedPosition, replayedBySeal(state)) }),
     ...promotionFlags(context),
-    ...(member.isLogIncomplete === true ? { incomplete: true } : {}),
-    ...(isReverted(state) ? { reverted: true } : {}),
-    ...(isShortened(state) ? { shortened: true } : {}),
-    ...restartFlags(state),
+    ...sealedLogTrust(state),
   };
   const storedSeal = view.seals[site]?.value;
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.
   const hasSealChanged =
     !haveSameFlags(storedSeal, seal) || (storedSeal?.history.length === 0 && seal.history.length > 0);
   const hasNewDoubt = (["reverted", "restartedVoter"] as const).some(
-    (flag) => seal[flag] === true && storedSeal?.[flag] !== true,
+    (doubt) => hasDoubt(seal, doubt) && !hasDoubt(storedSeal, doubt),
   );
   if (
     storedSeal?.epoch === epochRecord.epoch &&

@@ -8,10 +8,9 @@
 import type {
   EpochRecord,
   RestartedPrimaryCheck,
-  SealRecord,
   SynchronousSet,
 } from "../../core/failover/epoch-records.ts";
-import { isCompleteSeal } from "./choose-primary.ts";
+import { hasDoubt, hasRestarted, isCompleteLog, type LogDoubt } from "../../core/failover/log-doubts.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
 import { replayedBySeal } from "./reverted.ts";
 import type { FailoverState } from "./site-state.ts";
@@ -28,7 +27,7 @@ export function recordSurvivingPrimary(state: FailoverState): FailoverState {
 }
 
 /** Whether this site is the last primary, and since it served, its engine has restarted, or its agent has during the failover. */
-export function isRestartedPrimary({ site, settings, view, member, survivedEpoch }: FailoverState): boolean {
+function isRestartedPrimary({ site, settings, view, member, survivedEpoch }: FailoverState): boolean {
   const opened = view?.opened?.value;
   if (settings.restartedPrimaryCheck === undefined || opened?.primary !== site) return false;
   // Epoch 0 precedes the first start, so it has no acknowledged writes.
@@ -36,23 +35,19 @@ export function isRestartedPrimary({ site, settings, view, member, survivedEpoch
 }
 
 /** Whether this site is a voter that has restarted and not caught up. An earlier seal of the same failover would show a rollback. */
-export function isRestartedVoter(state: FailoverState): boolean {
+function isRestartedVoter(state: FailoverState): boolean {
   const { site, view, member } = state;
   const opened = view?.opened?.value;
-  if (member.isLogUnverified !== true || opened === undefined || opened.epoch === 0) return false;
+  if (member.logDoubt !== "unverified" || opened === undefined || opened.epoch === 0) return false;
   const wasSealedBeforeRestart =
-    replayedBySeal(state) > 0 && view?.seals[site]?.value.restartedVoter !== true;
+    replayedBySeal(state) > 0 && !hasDoubt(view?.seals[site]?.value, "restartedVoter");
   return opened.acknowledgements > 0 && opened.standbys.includes(site) && !wasSealedBeforeRestart;
 }
 
-export function restartFlags(
-  state: FailoverState,
-): Pick<SealRecord, "restarted" | "restartedWithoutWait" | "restartedVoter"> {
-  if (isRestartedVoter(state)) return { restartedVoter: true };
-  if (!isRestartedPrimary(state)) return {};
-  return state.settings.restartedPrimaryCheck === "before"
-    ? { restarted: true }
-    : { restartedWithoutWait: true };
+export function restartDoubt(state: FailoverState): LogDoubt | null {
+  if (isRestartedVoter(state)) return "restartedVoter";
+  if (!isRestartedPrimary(state)) return null;
+  return state.settings.restartedPrimaryCheck === "before" ? "restarted" : "restartedWithoutWait";
 }
 
 /** Whether a restarted primary has sealed before one of its voters. After a handover, the end of the log is known anyway. */
@@ -61,7 +56,7 @@ export function isRestartedPrimaryUnchecked(view: ClusterView): boolean {
   const seals = currentSeals(view);
   const voters = view.opened?.value.standbys ?? [];
   return (
-    seals.some(({ restarted, shortened }) => restarted === true && shortened !== true) &&
+    seals.some((seal) => hasDoubt(seal, "restarted") && !hasDoubt(seal, "shortened")) &&
     voters.some((voter) => !seals.some(({ site }) => site === voter))
   );
 }
@@ -71,9 +66,6 @@ export const canVotersShowRollback = (
   check: RestartedPrimaryCheck | undefined,
   { acknowledgements, bypassed }: SynchronousSet,
 ): boolean => check !== "none" && acknowledgements > 0 && bypassed !== true;
-
-const hasRestarted = (seal: SealRecord): boolean =>
-  seal.restarted === true || seal.restartedWithoutWait === true || seal.restartedVoter === true;
 
 /** Records why the chosen site may lack acknowledged writes if a restarted site was rolled back. */
 export function withRestartChecks(
@@ -99,16 +91,16 @@ export function withRestartChecks(
   const checkedSeals = seals.filter(
     (seal) =>
       [...voters, synchronousSet.primary].includes(seal.site) &&
-      isCompleteSeal(seal) &&
+      isCompleteLog(seal) &&
       endOf(seal.site) !== null &&
       !isAhead(seal.site),
   );
   const provingSeals = checkedSeals.filter((seal) => !hasRestarted(seal));
   if (rules.hasEnoughSeals(synchronousSet, provingSeals)) return namedRecord;
-  const restartedVoters = seals.filter((seal) => seal.restartedVoter === true).map(({ site }) => site);
+  const restartedVoters = seals.filter((seal) => hasDoubt(seal, "restartedVoter")).map(({ site }) => site);
   // The chosen site never rejoins, so nothing can show later what an incomplete log there had acknowledged.
   const isIncompleteVoterChosen = seals.some(
-    (seal) => seal.site === namedRecord.primary && voters.includes(seal.site) && !isCompleteSeal(seal),
+    (seal) => seal.site === namedRecord.primary && voters.includes(seal.site) && !isCompleteLog(seal),
   );
   const isVerifiable =
     canVotersShowRollback(check, synchronousSet) && !isIncompleteVoterChosen && restartedVoters.length === 0;
@@ -134,6 +126,6 @@ export function isUncheckedVoter({ site, view }: FailoverState, joinedEpoch: num
 /** Whether the local log may lack commits that it acknowledged, so that being a prefix of the primary's proves nothing. */
 export function mayLackAcknowledgedWrites({ site, view, member }: FailoverState): boolean {
   const ownSeal = view === null ? undefined : currentSeals(view).find((seal) => seal.site === site);
-  if (member.isLogUnverified === true) return true;
-  return ownSeal === undefined ? member.isLogIncomplete === true : !isCompleteSeal(ownSeal);
+  if (member.logDoubt === "unverified") return true;
+  return ownSeal === undefined ? member.logDoubt === "incomplete" : !isCompleteLog(ownSeal);
 }

@@ -139,9 +139,13 @@ test("after an accepted loss, a site that was rolled back cannot count what was 
       { epoch: 5, divergent: 0 },
     );
   const accepted = { by: "root", reason: "snapshot restored" };
-  assert.equal(countWith({ shortened: true }, accepted), null);
-  assert.equal(countWith({ reverted: true }, accepted), null);
+  assert.equal(countWith({ doubts: ["shortened"] }, accepted), null);
+  assert.equal(countWith({ doubts: ["reverted"] }, accepted), null);
   assert.equal(countWith({}, accepted), 0);
-  assert.equal(countWith({ shortened: true }, null), 0, "another site had every write");
-  assert.equal(countWith({ shortened: true, epoch: 4 }, accepted), 0, "the seal is of an earlier failover");
+  assert.equal(countWith({ doubts: ["shortened"] }, null), 0, "another site had every write");
+  assert.equal(
+    countWith({ doubts: ["shortened"], epoch: 4 }, accepted),
+    0,
+    "the seal is of an earlier failover",
+  );
 });

@@ -4,6 +4,7 @@
 //
 //   published[site] <= the member's own value, unless the member has lost something that it had synced
 import type { FlushCountersRecord } from "../../core/failover/epoch-records.ts";
+import { hasDoubt, isRolledBack } from "../../core/failover/log-doubts.ts";
 import type { ReplicationView } from "../../engines/contracts/engine.ts";
 import { mayCommitAlone } from "../../engines/contracts/observation.ts";
 import { isLogPrefix } from "./choose-primary.ts";
@@ -131,7 +132,7 @@ export function hasLostSeal(state: LocalState): boolean {
   const isShorter =
     end !== undefined &&
     !isLogPrefix([{ ...end, upTo: Math.min(end.upTo, seal.replayed ?? end.upTo) }], member.logHistory);
-  return isShorter || (isReverted(state) && seal.reverted !== true);
+  return isShorter || (isReverted(state) && !hasDoubt(seal, "reverted"));
 }
 
 /**
@@ -143,6 +144,6 @@ export function divergentCountToRecord(
   { epoch, divergent }: { readonly epoch: number; readonly divergent: number | null },
 ): number | null {
   const seal = view?.seals[site]?.value;
-  const wasRolledBack = seal?.epoch === epoch && (seal.reverted === true || seal.shortened === true);
+  const wasRolledBack = seal?.epoch === epoch && isRolledBack(seal);
   return wasRolledBack && view?.epoch?.value.acceptedLoss !== null ? null : divergent;
 }

@@ -8,6 +8,7 @@ import type {
   SynchronousSet,
   SealRecord,
 } from "../../core/failover/epoch-records.ts";
+import { hasDoubt } from "../../core/failover/log-doubts.ts";
 import { quorumCovers } from "./quorum.ts";
 import type { StateKey, SwapPurpose } from "./cluster-view.ts";
 import { eligibleVoters } from "./regions.ts";
@@ -124,7 +125,7 @@ export const SAFETY_RULES: SafetyRules = {
     if (sealsOnBranch.some(({ site }) => site === primary)) return true;
     if (bypassed === true) return false;
     const sealedVoterCount = sealsOnBranch.filter(
-      ({ site, incomplete }) => standbys.includes(site) && incomplete !== true,
+      (seal) => standbys.includes(seal.site) && !hasDoubt(seal, "incomplete"),
     ).length;
     return acknowledgements > 0 && sealedVoterCount + acknowledgements > standbys.length;
   },

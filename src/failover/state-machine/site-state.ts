@@ -54,10 +54,11 @@ export interface MemberReport {
   readonly cloneSource?: string | undefined;
   /** A standby that replays with a delay; `logHistory` includes what it has not replayed yet. */
   readonly isDelayed?: true;
-  /** A standby whose log may lack commits that it has acknowledged. */
-  readonly isLogIncomplete?: true;
-  /** A standby that has not been seen to catch up with a primary since it started. Only a rollback could have shortened its log. */
-  readonly isLogUnverified?: true;
+  /**
+   * Set for a standby that has not been seen to catch up with a primary since it started. An "incomplete" log may lack commits
+   * that it has acknowledged. Only a rollback could have shortened an "unverified" one. own-log-trust.ts adds what the store shows.
+   */
+  readonly logDoubt?: "incomplete" | "unverified";
   /** A standby with writes of its own, which `logHistory` leaves out. */
   readonly hasDiverged?: true;
   /** It holds rows or files that the primary lacks, which a reseed must preserve. */

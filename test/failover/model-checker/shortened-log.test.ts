@@ -35,7 +35,7 @@ test("planted: a restarted standby's seal counts in full: found", () => {
   const hasEnoughSeals: typeof SAFETY_RULES.hasEnoughSeals = (opened, sealed) =>
     SAFETY_RULES.hasEnoughSeals(
       opened,
-      sealed.map(({ incomplete: _ignored, ...seal }) => seal),
+      sealed.map(({ doubts: _ignored, ...seal }) => seal),
     );
   assert.match(
     explored(2, { rules: { hasEnoughSeals } }).violation ?? "nothing",

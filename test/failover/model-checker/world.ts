@@ -174,7 +174,7 @@ export function reportOf(member: WorldMember, standbysPastPromotion: readonly st
     requiredAcknowledgements: member.named.acknowledgements,
     followedEpoch: member.following?.epoch ?? null,
     ...(member.unpromotable === "delayed by hand" ? { isDelayed: true } : {}),
-    ...(member.incomplete === true && member.role === "standby" ? { isLogIncomplete: true } : {}),
+    ...(member.incomplete === true && member.role === "standby" ? { logDoubt: "incomplete" } : {}),
   };
 }
 

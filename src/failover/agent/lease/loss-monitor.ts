@@ -12,8 +12,8 @@ import {
   describeLoss,
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
-import { isRestartedPrimary, isRestartedVoter } from "../../state-machine/restarted-primary.ts";
-import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
+import { knownLogTrust } from "../../state-machine/own-log-trust.ts";
+import { fromStatusFlags } from "../log-trust-flags.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import { currentSeals } from "../../state-machine/cluster-view.ts";
@@ -145,10 +145,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
       role: member.role,
       lastEpoch: lastBranch?.branch ?? null,
       position: lastBranch === undefined ? null : Math.min(lastBranch.upTo, forkPosition),
-      incomplete: member.isLogIncomplete === true,
-      reverted: isKnownReverted(decisions.state()),
-      shortened: isKnownShortened(decisions.state()),
-      restarted: isRestartedPrimary(decisions.state()) || isRestartedVoter(decisions.state()),
+      ...knownLogTrust(decisions.state()),
     };
     const peerLogs = await Promise.all(
       peers.map(async (peer): Promise<ReportedLog[]> => {
@@ -161,19 +158,8 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         // A site that distrusts the store does not seal, so its log does not count.
         if (peerRecovery === undefined || peerRecovery.distrust !== null || peerRecovery.role === "witness")
           return [];
-        const { role, logEpoch: lastEpoch, position, logIncomplete: incomplete = false } = peerRecovery;
-        return [
-          {
-            site: peer.name,
-            role,
-            lastEpoch,
-            position,
-            incomplete,
-            reverted: peerRecovery.logReverted === true,
-            shortened: peerRecovery.logShortened === true,
-            restarted: peerRecovery.primaryRestarted === true || peerRecovery.voterRestarted === true,
-          },
-        ];
+        const { role, logEpoch: lastEpoch, position } = peerRecovery;
+        return [{ site: peer.name, role, lastEpoch, position, ...fromStatusFlags(peerRecovery) }];
       }),
     );
     const promotable = promotableSites(plan.candidates, view);

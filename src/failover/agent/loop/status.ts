@@ -6,8 +6,8 @@ import { type ProgressRate, remainingMsAt } from "../standby/progress-rate.ts";
 import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { eligibleVoters, neighboursOf } from "../../state-machine/regions.ts";
-import { isRestartedPrimary, isRestartedVoter } from "../../state-machine/restarted-primary.ts";
-import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
+import { knownLogTrust } from "../../state-machine/own-log-trust.ts";
+import { toStatusFlags } from "../log-trust-flags.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import type { Reading } from "../../../core/outcome.ts";
@@ -151,11 +151,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       logEpoch: state.member.logHistory.at(-1)?.branch ?? null,
       ...(state.member.promotionLimit === "unpromotable" ? { unpromotable: true } : {}),
       ...(state.view?.seals[state.site]?.value.unpromotable === true ? { markedUnpromotable: true } : {}),
-      ...(state.member.isLogIncomplete === true ? { logIncomplete: true } : {}),
-      ...(isKnownReverted(state) ? { logReverted: true } : {}),
-      ...(isKnownShortened(state) ? { logShortened: true } : {}),
-      ...(isRestartedPrimary(state) ? { primaryRestarted: true } : {}),
-      ...(isRestartedVoter(state) ? { voterRestarted: true } : {}),
+      ...toStatusFlags(knownLogTrust(state)),
       position: kind === "known" ? (replication?.flushed ?? null) : null,
       standbys: (replication?.standbys ?? []).map(({ name, state: senderState, flushed }) => {
         const lagBytes = Math.max(0, (replication?.flushed ?? 0) - flushed);

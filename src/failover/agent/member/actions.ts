@@ -10,6 +10,7 @@
 //   empty    discard the data at an operator's request (discard-data.ts), before a reseed
 //   reseed   replace the data at an operator's request, keeping it meanwhile (src/failover/agent/standby/reinitialise.ts)
 import { join } from "node:path";
+import { hasDoubt } from "../../../core/failover/log-doubts.ts";
 import type {
   SyncStandbyConfig,
   RestoreInto,
@@ -221,7 +222,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     const workflowKind = options.state().view?.runningWorkflow?.value.request.kind;
     const isPlanned = isHandover(workflowKind);
     const acknowledgement = { count, members: count === 0 ? [] : standbys };
-    const isLossAccepted = options.state().view?.seals[options.state().site]?.value.reverted === true;
+    const isLossAccepted = hasDoubt(options.state().view?.seals[options.state().site]?.value, "reverted");
     const outcome = await member.perform(
       { kind: "promote", acknowledgement, planned: isPlanned, epoch, isLossAccepted },
       requests.timeoutSignal(REQUEST_TIMEOUT_MS),

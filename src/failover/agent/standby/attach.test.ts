@@ -248,7 +248,7 @@ async function stepsOfLateVoter({
     },
     state: () => ({
       site: "paris",
-      member: { isLogIncomplete },
+      member: isLogIncomplete ? { logDoubt: "incomplete" } : {},
       view: { epoch: { value: { epoch: 2, acceptedLoss: null, uncheckedVoters: { paris: 1 } } }, seals: {} },
     }),
     divergentDirectory: tmpdir(),

@@ -29,7 +29,7 @@ export function trackDurableLog(options: LogIntegrityOptions): LogIntegrity {
       if (replication !== undefined) latest = { process, replication };
       const isVerified = process !== null && process === caughtUpProcess;
       return isSynchronous && replication?.inRecovery !== false && !isVerified
-        ? { isLogUnverified: true }
+        ? { logDoubt: "unverified" }
         : {};
     },
     recordSeal: async () => {},

@@ -64,7 +64,7 @@ function standby(
     next = Promise.withResolvers();
     waiting.resolve();
     await settle();
-    return doubts[track === trackDurableLog ? "isLogUnverified" : "isLogIncomplete"] === true;
+    return doubts.logDoubt === (track === trackDurableLog ? "unverified" : "incomplete");
   }
   /** Observes twice, because a doubt is resolved between two observations. */
   const isIncompleteAt = async (flushed: number) => (await observe(flushed)) && (await observe(flushed));
@@ -135,7 +135,7 @@ test("a durable log is unverified after each start, until it has what the primar
 test("a member that is still starting is unverified", (context) => {
   for (const track of [trackLogIntegrity, trackDurableLog]) {
     const doubts = standby(context, null, track).integrity.doubts({ kind: "unknown" } as never, "first");
-    assert.deepEqual(doubts, { isLogUnverified: true });
+    assert.deepEqual(doubts, { logDoubt: "unverified" });
   }
 });
 

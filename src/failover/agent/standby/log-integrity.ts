@@ -18,10 +18,7 @@ import { awaitCatchUp, CATCH_UP_RETRY_MS, type CatchUpOptions, type LogSources }
 
 export interface LogIntegrity {
   /** Takes each observation of `process`, in order. Returns why the log may lack an acknowledged commit. */
-  doubts(
-    observed: Reading<MemberObservation>,
-    process: string | null,
-  ): Pick<MemberReport, "isLogIncomplete" | "isLogUnverified">;
+  doubts(observed: Reading<MemberObservation>, process: string | null): Pick<MemberReport, "logDoubt">;
   /** Called once the receiver has stopped and `process` has applied its whole log, which ends at `flushed`. */
   recordSeal(process: string | null, flushed: number): Promise<void>;
   /** Must complete before the member connects to a source, because it can acknowledge commits from then on. */
@@ -119,10 +116,10 @@ export function trackLogIntegrity(options: LogIntegrityOptions): LogIntegrity {
 
   return {
     doubts(observed, process) {
-      if (isIncomplete(observed, process)) return { isLogIncomplete: true };
+      if (isIncomplete(observed, process)) return { logDoubt: "incomplete" };
       // A member that is still starting can rejoin before its next observation.
       const isUnverified = options.isSynchronous && observed.kind === "unknown" && !isIntact(process);
-      return isUnverified ? { isLogUnverified: true } : {};
+      return isUnverified ? { logDoubt: "unverified" } : {};
     },
     async recordSeal(process, flushed) {
       hasShrunk ||= hasGoneBack(process, flushed);

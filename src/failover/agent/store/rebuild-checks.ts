@@ -1,6 +1,7 @@
 // Judges a request to rebuild the consensus store before anything has changed. Pure.
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import { hasDoubt, isRolledBack } from "../../../core/failover/log-doubts.ts";
 import {
   assessFailoverLoss,
   describeRestartedVoters,
@@ -8,6 +9,7 @@ import {
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { lastOpenedEpochAt } from "../../status/current-epoch.ts";
 import type { RebuildRefusal } from "../api/server.ts";
+import { fromStatusFlags } from "../log-trust-flags.ts";
 
 /** Compares only what the status shows, because the client took `lastEpoch` from there. */
 export function newerEpochRefusal(lastEpoch: number | undefined, status: AgentStatus): RebuildRefusal | null {
@@ -35,9 +37,8 @@ export function twoSiteLoss(
   const unknown = (why: string) => ({ what: `unknown: ${why}`, needsLossAccepted: true });
   if (synchronousSet === null) return none(`unless ${lost} has been promoted since: no site had served yet`);
   const { role, logEpoch: lastEpoch, position, store } = recovery;
-  const reverted = recovery.logReverted === true;
-  const shortened = recovery.logShortened === true;
-  if (synchronousSet.primary === site && member.data !== "empty" && !reverted && !shortened)
+  const trust = fromStatusFlags(recovery);
+  if (synchronousSet.primary === site && member.data !== "empty" && !isRolledBack(trust))
     return role === "primary"
       ? none(`unless ${lost} has been promoted since: ${site} was the last primary`)
       : {
@@ -46,9 +47,7 @@ export function twoSiteLoss(
         };
   if (role === "down" && member.data !== "empty")
     return unknown(`the database of ${site} is not running or is still replaying its log`);
-  const logs = [
-    { site, role, lastEpoch, position, incomplete: recovery.logIncomplete === true, reverted, shortened },
-  ];
+  const logs = [{ site, role, lastEpoch, position, ...trust }];
   // A rebuilt store has no published log positions, so the loss is either none or unknown, whatever the RPO objective.
   const inputs = { synchronousSet, logs, leaseRevision: null, publishedPositions: null, leaseSeenAtMs: 0 };
   const { complete, unprotected } = assessFailoverLoss(inputs, 0, 0);
@@ -56,7 +55,7 @@ export function twoSiteLoss(
     return { what: `unknown: ${describeUnprotected(unprotected)}`, needsLossAccepted: false };
   if (complete)
     // An agent that has not read the store since it started cannot have seen its standby catch up.
-    return recovery.voterRestarted === true || recovery.primaryship === null
+    return hasDoubt(trust, "restartedVoter") || recovery.primaryship === null
       ? { what: `unknown: ${describeRestartedVoters([site])}`, needsLossAccepted: false }
       : none(`because every commit waited for ${site}`);
   const start = position === null ? "its replica or the newest backup" : `log position ${position}`;

@@ -43,9 +43,3 @@ test("records in a later format are rejected, with advice to upgrade the site", 
     /format version 2.*upgrade Outlast/,
   );
 });
-
-test("a seal keeps the mark of a restarted primary", () => {
-  const seal = { site: "paris", epoch: 2, history: [], restarted: true };
-  const entries = [{ key: "state/seal/paris", value: JSON.stringify(seal), revision: 7 }];
-  assert.deepEqual(parseClusterView({ storeId: "one", revision: 7, entries }).seals["paris"]?.value, seal);
-});

@@ -1,7 +1,9 @@
 // Serialises a workload's state in the store: its keys, its schemas, and the state machine's swaps. A view that cannot
 // be parsed is rejected as a whole.
 import * as z from "zod";
+import type { SealRecord } from "../../../core/failover/epoch-records.ts";
 import type { Versioned, FailoverSwap, ClusterView, StateWrites } from "../../state-machine/cluster-view.ts";
+import { fromSealFlags, toSealFlags } from "../log-trust-flags.ts";
 import { parseWorkflowRecord } from "../workflow/record.ts";
 import type { StoreChange, StoreEntry, StoreView, StoreSwap } from "../../store/contract.ts";
 
@@ -58,13 +60,15 @@ const openedSchema = z.object({
   degraded: z.literal(true).optional(),
 });
 const controlSchema = z.object({ paused: z.boolean(), workflow: z.string().nullable() });
-const sealSchema = z.object({
+const sealFieldsSchema = z.object({
   site: z.string(),
   epoch: nonNegativeInt,
   history: z.array(z.object({ branch: nonNegativeInt, upTo: z.number().nonnegative() })),
   replayed: z.number().nonnegative().optional(),
   unpromotable: z.literal(true).optional(),
   impaired: z.literal(true).optional(),
+});
+const storedSealSchema = sealFieldsSchema.extend({
   incomplete: z.literal(true).optional(),
   reverted: z.literal(true).optional(),
   shortened: z.literal(true).optional(),
@@ -72,6 +76,10 @@ const sealSchema = z.object({
   restartedWithoutWait: z.literal(true).optional(),
   restartedVoter: z.literal(true).optional(),
 });
+const sealSchema = storedSealSchema.transform(
+  (stored): SealRecord => ({ ...sealFieldsSchema.parse(stored), ...fromSealFlags(stored) }),
+);
+const storedSeal = ({ doubts = [], ...fields }: SealRecord) => ({ ...fields, ...toSealFlags({ doubts }) });
 
 const flushCountersSchema = z.object({
   epoch: nonNegativeInt,
@@ -174,7 +182,7 @@ export function serialiseStateWrites({
     lease,
     epoch,
     opened: synchronousSet,
-    ...(seal === undefined ? {} : { [`seal/${seal.site}`]: seal }),
+    ...(seal === undefined ? {} : { [`seal/${seal.site}`]: storedSeal(seal) }),
   };
   return Object.entries(valuesByKey).flatMap(([name, value]) =>
     value === undefined ? [] : [{ key: STATE_PREFIX + name, value: JSON.stringify(value) }],

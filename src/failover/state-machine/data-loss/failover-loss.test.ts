@@ -94,21 +94,27 @@ test("with synchronous replication nothing is lost if enough voters respond; oth
 
 test("a restarted primary leaves the loss unknown until enough voters report a complete log, but may resume", () => {
   const set = { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements: 1 };
-  const paris = { ...standby("paris", 2_000), restarted: true };
+  const paris: ReportedLog = { ...standby("paris", 2_000), doubts: ["restarted"] };
   const [frankfurt, london] = [standby("frankfurt", 2_000), standby("london", 1_500)];
   const assess = (...logs: ReportedLog[]) => judge({ synchronousSet: set, logs }, 0);
-  for (const unknown of [assess(paris, london), assess(paris, london, { ...frankfurt, incomplete: true })]) {
+  for (const unknown of [
+    assess(paris, london),
+    assess(paris, london, { ...frankfurt, doubts: ["incomplete"] }),
+  ]) {
     assert.deepEqual([unknown.estimate.ms, unknown.estimate.bytes], [null, null]);
     assert.deepEqual([unknown.complete, unknown.within], [true, true]);
     assert.match(describeLoss(unknown), /^the data loss \(RPO\) is unknown: .* log from frankfurt;/);
   }
   assert.equal(assess(paris, london, frankfurt).estimate.ms, 0);
-  assert.equal(assess({ ...paris, restarted: false }, london).estimate.ms, 0);
-  assert.equal(assess({ ...paris, shortened: true }, london).within, false);
+  assert.equal(assess({ ...paris, doubts: [] }, london).estimate.ms, 0);
+  assert.equal(assess({ ...paris, doubts: ["restarted", "shortened"] }, london).within, false);
 });
 
 test("if no standby could show that a restarted primary was rolled back, the loss is unknown, but it may resume", () => {
-  const logs = [{ ...standby("paris", 2_000), restarted: true }, standby("london", 2_000)];
+  const logs: ReportedLog[] = [
+    { ...standby("paris", 2_000), doubts: ["restarted"] },
+    standby("london", 2_000),
+  ];
   const withVoter = { ...synchronousSet, standbys: ["london"], acknowledgements: 1 };
   for (const inputs of [
     { synchronousSet },
@@ -141,16 +147,16 @@ test("the estimate needs an accepted loss exactly if the choice of a primary doe
       fc.constantFrom("before", "afterwards", "none"),
       (frankfurt, london, restartedPrimaryCheck) => {
         const logs = [
-          { ...standby("paris", 2), restarted: true },
+          { ...standby("paris", 2), doubts: ["restarted"] },
           { ...standby("frankfurt", 0), ...frankfurt },
           { ...standby("london", 0), ...london },
         ] as ReportedLog[];
-        const seals = logs.map(({ site, position, unpromotable, restarted }) => ({
+        const seals = logs.map(({ site, position, unpromotable, doubts = [] }) => ({
           site,
           epoch: 5,
           history: [{ branch: 4, upTo: position ?? 0 }],
           ...(unpromotable === true && { unpromotable }),
-          ...(restarted === true && restartedPrimaryCheck === "before" && { restarted }),
+          ...(restartedPrimaryCheck === "before" && { doubts }),
         }));
         assert.equal(
           judge({ synchronousSet: set, logs, restartedPrimaryCheck }).complete,
@@ -220,7 +226,7 @@ test("a standby that may have discarded acknowledged commits makes the loss unkn
     synchronousSet: { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements: 1 },
     publishedPositions: null,
   };
-  const doubted = (site: string): ReportedLog => ({ ...standby(site, 1_500), incomplete: true });
+  const doubted = (site: string): ReportedLog => ({ ...standby(site, 1_500), doubts: ["incomplete"] });
   const logs = [standby("frankfurt", 1_900), doubted("london")];
   const { complete, within, estimate, highest } = judge({ ...synchronous, logs });
   assert.deepEqual([complete, within, estimate.ms, highest?.site], [false, false, null, "frankfurt"]);
@@ -228,19 +234,28 @@ test("a standby that may have discarded acknowledged commits makes the loss unkn
 });
 
 test("a former primary that has lost flushed writes leaves the loss unknown, whatever its position", () => {
-  const { complete, within, estimate } = judge({ logs: [{ ...standby("paris", 2_000), reverted: true }] });
+  const { complete, within, estimate } = judge({
+    logs: [{ ...standby("paris", 2_000), doubts: ["reverted"] }],
+  });
   assert.deepEqual([complete, within, estimate.ms], [false, false, null]);
 });
 
 test("a restarted voter lets a failover proceed, but leaves the loss unknown unless other sites have every write", () => {
-  const logs = [standby("frankfurt", 1_900), { ...standby("london", 1_900), restarted: true }];
+  const logs: ReportedLog[] = [
+    standby("frankfurt", 1_900),
+    { ...standby("london", 1_900), doubts: ["restarted"] },
+  ];
   const assess = (acknowledgements: number, ...more: ReportedLog[]) => {
     const voters = { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements };
     const { within, estimate, restartedVoters } = judge({ synchronousSet: voters, logs: [...logs, ...more] });
     return [within, estimate.ms, restartedVoters];
   };
   assert.deepEqual(assess(1), [true, null, ["london"]]);
-  assert.deepEqual(assess(1, { ...standby("paris", 1_900), restarted: true }), [true, null, ["london"]]);
+  assert.deepEqual(assess(1, { ...standby("paris", 1_900), doubts: ["restarted"] }), [
+    true,
+    null,
+    ["london"],
+  ]);
   assert.deepEqual(assess(1, standby("paris", 1_900)), [true, 0, undefined]);
   assert.deepEqual(assess(2), [true, 0, undefined]);
 });

@@ -1,6 +1,14 @@
 // Estimates the data loss of a failover from the responding sites' log positions and the positions that the primary
 // last published (primary-log.ts). The estimate precedes the epoch swap, which makes the loss irreversible.
 import type { RestartedPrimaryCheck, SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import {
+  hasDoubt,
+  hasRestarted,
+  isRolledBack,
+  type LogTrust,
+  revertedLast,
+  withDoubt,
+} from "../../../core/failover/log-doubts.ts";
 import { estimateLoss, checkLossBudget, type LossAssessment } from "./loss-budget.ts";
 import { coveredUntilMs, type PublishedLogPositions } from "./primary-log.ts";
 import { usableLogs } from "../promotable.ts";
@@ -8,21 +16,13 @@ import { canVotersShowRollback } from "../restarted-primary.ts";
 import { SAFETY_RULES } from "../safety-rules.ts";
 
 /** A member's state, as its agent reports it. */
-export interface ReportedLog {
+export interface ReportedLog extends LogTrust {
   readonly site: string;
   readonly role: "primary" | "standby" | "down";
   /** The last epoch that its log contains. */
   readonly lastEpoch: number | null;
   readonly position: number | null;
   readonly unpromotable?: boolean;
-  /** The log may lack commits that the site acknowledged as a standby. */
-  readonly incomplete?: boolean;
-  /** The site is known to have lost writes that it had flushed. */
-  readonly reverted?: boolean;
-  /** The same, but `position` shows how much is left. */
-  readonly shortened?: boolean;
-  /** The site has restarted since it served or since it caught up as a voter, so its disk may have been rolled back. */
-  readonly restarted?: boolean;
 }
 
 export interface FailoverLossInputs {
@@ -70,7 +70,7 @@ function withShortenedPrimary(
     position !== null &&
     barredVoters.some((voter) => SAFETY_RULES.isAhead(voter.position ?? 0, position));
   return logs.map((log) =>
-    log.site === primary && log.restarted === true && isBehind(log) ? { ...log, shortened: true } : log,
+    log.site === primary && hasRestarted(log) && isBehind(log) ? withDoubt(log, "shortened") : log,
   );
 }
 
@@ -80,8 +80,7 @@ function relianceOnRestartedPrimary(
   completeLogs: readonly ReportedLog[],
 ): LossAssessment["restartedPrimary"] {
   const { primary, standbys: voters } = synchronousSet;
-  const hasRestarted = completeLogs.some(({ site, restarted }) => site === primary && restarted === true);
-  if (!hasRestarted) return undefined;
+  if (!completeLogs.some((log) => log.site === primary && hasRestarted(log))) return undefined;
   if (!canVotersShowRollback(restartedPrimaryCheck, synchronousSet)) return { uncheckedVoters: [] };
   const otherSites = completeLogs.map(({ site }) => site).filter((site) => site !== primary);
   if (holdsAllAcknowledgedWrites(synchronousSet, otherSites)) return undefined;
@@ -93,11 +92,11 @@ function relianceOnRestartedVoters(
   synchronousSet: SynchronousSet,
   completeLogs: readonly ReportedLog[],
 ): string[] {
-  const runningSites = completeLogs.filter(({ restarted }) => restarted !== true).map(({ site }) => site);
+  const runningSites = completeLogs.filter((log) => !hasRestarted(log)).map(({ site }) => site);
   return holdsAllAcknowledgedWrites(synchronousSet, runningSites)
     ? []
     : synchronousSet.standbys.filter((voter) =>
-        completeLogs.some(({ site, restarted }) => site === voter && restarted === true),
+        completeLogs.some((log) => log.site === voter && hasRestarted(log)),
       );
 }
 
@@ -127,11 +126,11 @@ export function assessFailoverLoss(
   const logEnds = logsOnBranch.map((log) => ({ ...log, endPosition: log.position ?? 0 }));
   const intactLogs = usableLogs(
     SAFETY_RULES,
-    logEnds.filter(({ reverted }) => reverted !== true),
+    logEnds.filter((log) => !hasDoubt(log, "reverted")),
   );
   const completeLogs = intactLogs
-    .filter(({ shortened }) => shortened !== true)
-    .filter(({ site, incomplete }) => incomplete !== true || site === synchronousSet.primary);
+    .filter((log) => !hasDoubt(log, "shortened"))
+    .filter((log) => !hasDoubt(log, "incomplete") || log.site === synchronousSet.primary);
   const hasAllWrites = holdsAllAcknowledgedWrites(
     synchronousSet,
     completeLogs.map(({ site }) => site),
@@ -142,17 +141,16 @@ export function assessFailoverLoss(
   const isUnverified = restartedPrimary !== undefined || restartedVoters.length > 0;
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
-  const logsIntactFirst = countedLogs.toSorted(
-    (a, b) => Number(a.reverted === true) - Number(b.reverted === true),
-  );
-  for (const { site, lastEpoch, position, unpromotable, reverted } of logsIntactFirst)
+  for (const log of countedLogs.toSorted(revertedLast)) {
+    const { site, lastEpoch, position, unpromotable } = log;
     if (
       unpromotable !== true &&
       lastEpoch === synchronousSet.epoch &&
       position !== null &&
       (mostAdvanced === null || position > mostAdvanced.position)
     )
-      mostAdvanced = { site, position, ...(reverted === true ? { reverted } : {}) };
+      mostAdvanced = { site, position, ...(hasDoubt(log, "reverted") ? { reverted: true } : {}) };
+  }
   const lastSample = primaryPositions?.samples.at(-1);
   // The position of a reverted site says nothing about how much it has lost.
   const isReverted = mostAdvanced?.reverted === true;
@@ -176,9 +174,7 @@ export function assessFailoverLoss(
     nowMs,
   );
   const isWithinRpo = checkLossBudget(estimate, rpoObjectiveMs, null).kind === "within";
-  const rolledBack = logs
-    .filter((log) => log.reverted === true || log.shortened === true)
-    .map(({ site }) => site);
+  const rolledBack = logs.filter(isRolledBack).map(({ site }) => site);
   const primaryAnswers = logs.some(({ site }) => site === synchronousSet.primary);
   const unreported = expectedSites.filter(
     (name) =>
