@@ -9,7 +9,7 @@ import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import { STANDBY_STALLED_MS } from "../../../core/failover/lease-timings.ts";
 import { dataSites, type Plan } from "../../../core/plan/plan.ts";
 import { engineFacts } from "../../../engines/table.ts";
-import { shouldFailOverAutomatically } from "../../../failover/agent/lease/loss-monitor.ts";
+import { shouldFailOverAutomatically } from "../../../failover/agent/lease/loss-decision.ts";
 import { desiredVoters } from "../../../failover/agent/lease/synchronous-set-decision.ts";
 import { choosePrimary } from "../../../failover/state-machine/choose-primary.ts";
 import { assessFailoverLoss } from "../../../failover/state-machine/data-loss/failover-loss.ts";

@@ -4,7 +4,14 @@ import type { ControlRecord, EpochRecord } from "../../../core/failover/epoch-re
 import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { initialFailoverState, type FailoverState } from "../../state-machine/site-state.ts";
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
-import { shouldFailOverAutomatically, isWithoutPrimary, epochEnd } from "./loss-monitor.ts";
+import {
+  shouldFailOverAutomatically,
+  isLeftToLossMonitor,
+  isWithoutPrimary,
+  lossPollIntervalMs,
+  type PrimaryWatch,
+  watchPrimary,
+} from "./loss-decision.ts";
 import { MEMBER_DOWN } from "../member/report.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
@@ -110,9 +117,42 @@ test("the loss budget is the strictest objective for a site failure, or zero if 
   assert.equal(allowedLossMs([objective("region", 9)]), 0);
 });
 
-test("the log of a restored backup counts only up to its fork from the primary's timeline", () => {
-  const epochs = [{ epoch: 1, timeline: 2, begins: 110, serves: 2 }];
-  const promoted = { timeline: 1, until: 100 };
-  assert.equal(epochEnd({ epochs, ancestors: [promoted] }), Number.POSITIVE_INFINITY);
-  assert.equal(epochEnd({ epochs, ancestors: [promoted, { timeline: 2, until: 500 }] }), 500);
+test("the time without a primary runs from the first poll that finds none, and starts again with each epoch record", () => {
+  const polls = [
+    // [at, phase, revision of the epoch record, silence, without a primary since]
+    [0, "opened", 5, 0, null],
+    [700, "opened", 5, 700, 700],
+    [900, "opened", 5, 900, 700],
+    [1_000, "sealing", 6, 0, null],
+    [5_999, "sealing", 6, 0, null],
+    [6_000, "sealing", 6, 0, 6_000],
+    [6_100, "sealing", 7, 0, null],
+  ] as const;
+  let watch: PrimaryWatch | null = null;
+  for (const [atMs, phase, revision, silenceMs, sinceMs] of polls) {
+    const polled: FailoverState = {
+      ...state(phase, 0),
+      view: { ...view(phase), epoch: { value: { ...epoch, phase }, revision } },
+      storeReadAtMs: atMs,
+      leaseSighting: { leaseRevision: 8, firstSeenAtMs: 0, silentSinceMs: atMs - silenceMs },
+    };
+    watch = watchPrimary(watch, polled, atMs);
+    assert.equal(watch.withoutPrimarySinceMs, sinceMs, `at ${atMs} ms`);
+  }
+});
+
+test("the monitor leaves a synchronous primary to the state machine, and polls slowly while that primary serves", () => {
+  const cases = [
+    // [phase, acknowledgements, without a primary since, may fail over, poll interval]
+    ["opened", 0, null, true, 100],
+    ["opened", 1, null, false, 300],
+    ["opened", 1, NOW, false, 100],
+    ["sealing", 1, null, true, 100],
+    ["named", 1, null, false, 100],
+  ] as const;
+  for (const [phase, acknowledgements, withoutPrimarySinceMs, ...expected] of cases) {
+    const polled = state(phase, 0, acknowledgements);
+    const intervalMs = lossPollIntervalMs({ acknowledgements }, polled, { withoutPrimarySinceMs });
+    assert.deepEqual([isLeftToLossMonitor(polled), intervalMs], expected, `${phase}, ${acknowledgements}`);
+  }
 });
