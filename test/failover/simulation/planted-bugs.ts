@@ -66,7 +66,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   /** A rewind from a source that hangs outlasted the failover (30d9e5a5). */
   "endless-rewind": {
     seeds: [579],
-    edits: [["failover/agent/standby/attach.ts", "hasNewerEpoch,", "() => false,"]],
+    edits: [["failover/agent/standby/rewrite-data.ts", "hasNewerEpoch,", "() => false,"]],
   },
   /** Two sites joined a store of two voters at once, and took its quorum (2f23e0ae). */
   "concurrent-joins": {

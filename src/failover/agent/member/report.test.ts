@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
-import { chooseAttachMethod, logHistoryOf, memberReport } from "./report.ts";
+import { logHistoryOf, memberReport } from "./report.ts";
 import type { AgentMetadata } from "./metadata.ts";
 import { testReplication } from "../../state-machine/test-records.ts";
 
@@ -96,67 +96,6 @@ test("a standby that is not streaming follows no epoch, whatever its configured 
   assert.equal(memberReport(seen(view({})), following, "p").followedEpoch, null);
   assert.equal(memberReport(seen(view({})), following, "p", { isReconnecting: true }).followedEpoch, 3);
   assert.equal(memberReport(seen(view({ source: "10.0.0.1" })), following, "p").followedEpoch, 3);
-});
-
-const primary = view({
-  inRecovery: false,
-  timeline: 3,
-  ancestors: [
-    { timeline: 1, until: 100 },
-    { timeline: 2, until: 500 },
-  ],
-  epochs: [
-    { epoch: 1, timeline: 2, begins: 100, serves: 0 },
-    { epoch: 2, timeline: 3, begins: 500, serves: 0 },
-  ],
-  flushed: 700,
-});
-
-const ADDRESS = "10.0.0.1";
-const attach = (own: ReplicationView | null, source: ReplicationView, epoch: number) =>
-  chooseAttachMethod(own, source, epoch, ADDRESS);
-
-test("a standby that has switched to the primary's timeline keeps following before it has replayed the epoch record", () => {
-  const { timeline, ancestors } = primary;
-  const turned = view({ timeline, ancestors, flushed: 560, replayed: 560, source: ADDRESS });
-  assert.equal(attach(turned, primary, 2).kind, "follow");
-  assert.equal(attach({ ...turned, source: "10.0.0.2" }, primary, 2).kind, "rewind", "from somebody else");
-  const other = [...ancestors.slice(0, 1), { timeline: 2, until: 480 }];
-  assert.equal(attach({ ...turned, ancestors: other }, primary, 2).kind, "rewind", "of the same number");
-});
-
-test("a log that is a prefix of the primary's follows it", () => {
-  assert.equal(attach(view({ flushed: 500 }), primary, 2).kind, "follow");
-  assert.equal(attach(view({ flushed: 560, replayed: 500 }), primary, 2).kind, "follow", "half a record");
-  assert.equal(attach(view({ epochs: primary.epochs, flushed: 700 }), primary, 2).kind, "follow");
-});
-
-test("a diverged log is rewound, but only after the source has been promoted", () => {
-  assert.equal(attach(view({ flushed: 501, replayed: 501 }), primary, 2).kind, "rewind");
-  const named = view({ flushed: 400 });
-  assert.equal(attach(view({ flushed: 501, replayed: 501 }), named, 2).kind, "wait");
-  assert.equal(attach(view({ flushed: 400 }), named, 2).kind, "follow");
-});
-
-test("two promotions with the same timeline ID are distinguished by epoch, and cause a reseed instead of a rewind", () => {
-  const other = view({
-    timeline: 3,
-    epochs: [
-      { epoch: 1, timeline: 2, begins: 100, serves: 0 },
-      { epoch: 9, timeline: 3, begins: 480, serves: 0 },
-    ],
-    flushed: 490,
-  });
-  assert.equal(attach(other, primary, 2).kind, "seed");
-  assert.equal(attach({ ...other, timeline: 4 }, primary, 2).kind, "rewind");
-  const promotedAgain = [...other.epochs, { epoch: 10, timeline: 4, begins: 490, serves: 0 }];
-  assert.equal(attach({ ...other, timeline: 4, epochs: promotedAgain }, primary, 2).kind, "seed");
-});
-
-test("an empty site clones only from a promoted primary, and another cluster's data is left alone", () => {
-  assert.equal(attach(null, primary, 2).kind, "seed");
-  assert.equal(attach(null, primary, 3).kind, "wait");
-  assert.equal(attach(view({ system: "8" }), primary, 2).kind, "refuse");
 });
 
 test("an unfinished seal is not reported, because the log may still grow", () => {

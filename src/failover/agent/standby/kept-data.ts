@@ -1,4 +1,4 @@
-// Decides which of a standby's data must outlast a rewind or a reseed (attach.ts), and leaves a notice before it is touched.
+// Decides which of a standby's data must outlast a rewind or a reseed (rewrite-data.ts), and leaves a notice before it is touched.
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Engine, MemberSpec } from "../../../engines/contracts/engine.ts";
 import { listKeptDirectories } from "../../../engines/shared/clone-space.ts";

@@ -21,8 +21,7 @@ import {
   type RejoinMethod,
   reinitialiseCommand,
 } from "./rejoin-decision.ts";
-
-type Source = Pick<MemberSpec, "name" | "address">;
+import type { Source } from "./source.ts";
 
 /** Disposing of it removes whatever was not installed. */
 export interface StagedWal extends AsyncDisposable {
