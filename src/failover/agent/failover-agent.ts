@@ -9,8 +9,6 @@ import { join } from "node:path";
 import { hostPort } from "../../core/text/host-port.ts";
 import type { OutlastError, Reading } from "../../core/outcome.ts";
 import type { MemberObservation } from "../../engines/contracts/engine.ts";
-import { openClientPath } from "../client-path/client-path.ts";
-import { hasUserDatabases } from "../../core/plan/plan.ts";
 import { initialFailoverState, type FailoverState } from "../state-machine/site-state.ts";
 import { type FrontendSupervisor, superviseFrontend } from "./frontend.ts";
 import { startLeaseServices } from "./lease/lease.ts";
@@ -21,16 +19,13 @@ import { startReplayMonitor } from "./standby/replay-problems.ts";
 import { MEMBER_DOWN } from "./member/report.ts";
 import { newProblemBoard, type ProblemBoard } from "./readiness/problem-board.ts";
 import { startReadinessChecks } from "./readiness/readiness.ts";
-import { startAgentServer } from "./api/server.ts";
-import { siteSecuring } from "./securing.ts";
-import { engineSecuring } from "./member/securing.ts";
-import { storeForSecuring } from "./store/local-member.ts";
 import { startStoreServices } from "./store/services.ts";
 import { startFailoverHistoryRecorder } from "./store/history.ts";
 import { switchOverOnStop } from "./workflow/switchover-on-stop.ts";
 import { readAgentToken, startWorkflowServices } from "./workflow/workflows.ts";
 import { type StatusProvider, startStatusProvider } from "./loop/status-provider.ts";
-import { servedPorts, standbyWritePort } from "./loop/served-ports.ts";
+import { openSiteClientPath } from "./loop/site-client-path.ts";
+import { serveAgentApi } from "./loop/serve-api.ts";
 import { startDecisionLoop } from "./loop/decision-loop.ts";
 import { acquireSiteResources, type AgentContext } from "./loop/site-resources.ts";
 import {
@@ -38,7 +33,6 @@ import {
   type FailoverPlan,
   failoverPlanOf,
   requireReplication,
-  sitePortsOf,
 } from "./loop/options.ts";
 import { actionDispatcher } from "./loop/dispatch.ts";
 
@@ -89,37 +83,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     signal: stop.signal,
   };
 
-  const sitePorts = sitePortsOf(options);
-  const observeFrontend = () =>
-    frontend === null ? null : { pid: frontend.pid(), report: frontend.report() };
-  const clientPath = await openClientPath({
-    ...context,
-    plan: options.plan,
-    dataDirectory,
-    engine: { port: sitePorts.ports.readWrite, passwordFile: spec.passwordFile },
-    standby: {
-      writePort: () =>
-        standbyWritePort(context, decisions.state(), {
-          enginePort: sitePorts.ports.readWrite,
-          frontendPort: options.plan.balancer.port,
-          frontend: hasUserDatabases(options.plan) ? null : observeFrontend(),
-        }),
-      hasRefused: resources.fence.hasRefused,
-      problems,
-    },
-    servedPorts: () =>
-      servedPorts(options.plan, sitePorts, {
-        state: decisions.state(),
-        observed: poller.observed(),
-        pid: member.pid(),
-        lastConfirmation: lease.lastConfirmation(),
-        fenceMs: plan.timings.fenceMs,
-        leaseLapses: lease.lapseCount(),
-        acceptsReaders: lease.acceptsReaders(),
-        frontend: observeFrontend(),
-        nowMs: clock.nowMs(),
-      }),
-  });
+  const clientPath = await openSiteClientPath(options, context, () => ({ poller, lease, frontend }));
   const historyRecorder = startFailoverHistoryRecorder({
     ...context,
     author: authors.history,
@@ -227,29 +191,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     await Promise.all([...loops, ...disposals]);
   });
   stack.use(
-    await startAgentServer(spec.address, {
-      site,
-      plan: options.plan,
-      status: statusProvider.status,
-      report: statusProvider.report,
-      peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),
-      recordProbes: clientPath.receive,
-      drills: options.drills,
-      securing: siteSecuring({
-        ...options,
-        self: plan.self,
-        voters: plan.voters,
-        etcd: storeForSecuring(storeMember, dataDirectory),
-        engine: engineSecuring({
-          ...context,
-          fullPlan: options.plan,
-          engine,
-          readiness,
-          workflows: workflows.handlers,
-        }),
-      }),
-      workflows: { ...workflows.handlers, rebuildStore: store.rebuildStore },
-    }),
+    await serveAgentApi(options, context, { statusProvider, store, clientPath, readiness, workflows }),
   );
   const ownedStack = stack.move();
   return {

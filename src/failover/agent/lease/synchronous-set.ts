@@ -1,15 +1,15 @@
 // Performs the steps of synchronous-set-decision.ts on the primary, observing the engine again after each.
-import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import type { EpochRecord, SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import { warning } from "../../../core/problem.ts";
+import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
-import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
+import { type FailoverState, whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { type BypassedCommits, bypassProblems, trackBypassedCommits } from "./bypassed-commits.ts";
 import { type ReconnectDeadlines, recordAdmissions, withoutReconnected } from "./reconnecting-voters.ts";
 import { trackUnprotectedWrites, unprotectedProblems, type UnprotectedWrites } from "./unprotected-writes.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
 import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
-import type { Log } from "../../../platform/runtime/log.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { MemberPoller } from "../member/poller.ts";
@@ -22,25 +22,21 @@ import {
 import type { FailoverPlan } from "../loop/options.ts";
 import {
   planSynchronousSet,
-  sendersUseConfiguredNames,
   type ProgressByStandby,
   trackStandbyProgress,
   isBecomingSynchronous,
   hasPlannedStandbys,
   type SynchronousSetState,
 } from "./synchronous-set-decision.ts";
-import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
-import { STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
+import { type LoadedStandbys, trackLoadedStandbys } from "./loaded-standbys.ts";
+import { type PrimaryRecordsOptions, primaryRecords } from "./primary-records.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { currentHost } from "../../host.ts";
 
-export interface SynchronousSetOptions {
+export interface SynchronousSetOptions extends PrimaryRecordsOptions {
   readonly plan: FailoverPlan;
   readonly member: Pick<DataMember, "perform">;
   readonly poller: Pick<MemberPoller, "observed" | "requestedAtMs" | "nextObservation">;
-  readonly storeClient: StoreClient;
   readonly decisions: DecisionLoop;
-  readonly author: string;
   /** A standby that lags by more than this is not added to the synchronous set (src/engines/contracts/engine.ts). */
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
@@ -49,7 +45,6 @@ export interface SynchronousSetOptions {
   readonly isLapsed: () => boolean;
   readonly problems: Pick<ProblemBoard, "report">;
   readonly clock: Clock;
-  readonly log: Log;
   readonly signal: AbortSignal;
 }
 
@@ -66,224 +61,221 @@ const DEGRADED = warning(
   "start the agents of the lost sites, on their old servers or on new ones, and take a backup",
 );
 
+/** The store's records while this site serves. */
+interface Serving {
+  readonly view: ClusterView;
+  readonly epochRecord: EpochRecord;
+  readonly storedSet: SynchronousSet;
+}
+
+function servingOf({ view, member, site }: FailoverState): Serving | null {
+  const epochRecord = view?.epoch?.value;
+  if (view?.opened == null || epochRecord?.phase !== "opened") return null;
+  const isServing = epochRecord.primary === site && member.promotedEpoch === epochRecord.epoch;
+  return isServing ? { view, epochRecord, storedSet: view.opened.value } : null;
+}
+
+function reportProblems(
+  { problems, plan }: SynchronousSetOptions,
+  servedSet: SynchronousSet | undefined,
+): void {
+  problems.report("bypassed commits", bypassProblems(servedSet));
+  problems.report(
+    "unprotected writes",
+    unprotectedProblems(servedSet?.unprotected, plan.expendable, plan.engine),
+  );
+  problems.report("forced recovery", servedSet?.degraded === true ? [DEGRADED] : []);
+}
+
+/** What the primary has learnt from its observations. It is forgotten whenever the site does not serve. */
+interface Tracked {
+  progress: ProgressByStandby;
+  backlogs: ReadonlyMap<string, ReplayBacklog>;
+  reconnectDeadlines: ReconnectDeadlines;
+  loaded: LoadedStandbys;
+  bypassedCommits: BypassedCommits | null;
+  unprotectedWrites: UnprotectedWrites | null;
+}
+
+const nothingTracked = (): Tracked => ({
+  progress: {},
+  backlogs: new Map(),
+  reconnectDeadlines: new Map(),
+  loaded: trackLoadedStandbys(),
+  bypassedCommits: null,
+  unprotectedWrites: null,
+});
+
 export async function maintainSynchronousSet(options: SynchronousSetOptions): Promise<void> {
-  const { plan, member, poller, storeClient, decisions, author, clock, log, signal } = options;
-  let progress: ProgressByStandby = {};
-  let backlogs = new Map<string, ReplayBacklog>();
-  let reconnectDeadlines: ReconnectDeadlines = new Map();
-  /** The engine's synchronous set as text, and the primary's position when all WAL senders were first seen using it. */
-  let loadedConfig: { readonly config: string; readonly position: number } | null = null;
-  /** The set that all WAL senders used at the previous observation, or null if they disagreed. */
-  let senderConfig: string | null = null;
-  /** The set that all backends certainly use, because a checkpoint completed after the senders had loaded it. */
-  let backendConfig: string | null = null;
-  // A previous agent process may have a store update in flight. An empty swap by the same author settles it:
-  // afterwards, that update has been applied or never will be (store/settle.ts). Steps are planned only from a view at
-  // least as new as that swap.
-  let isStoreUpdatePending = true;
-  let settledRevision = 0;
+  const { plan, member, poller, storeClient, decisions, clock, log, signal } = options;
+  const actionTimeout = () =>
+    AbortSignal.any([signal, abortAfter(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
+  const records = primaryRecords(options, actionTimeout);
+  let tracked = nothingTracked();
   /** When the last step was decided. Only an observation requested later shows its effect. */
   let decidedAtMs = Number.NEGATIVE_INFINITY;
   let servedEpoch: { readonly epoch: number; readonly sinceMs: number } | null = null;
-  let bypassedCommits: BypassedCommits | null = null;
-  let unprotectedWrites: UnprotectedWrites | null = null;
-  const actionTimeout = () =>
-    AbortSignal.any([signal, abortAfter(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
 
   async function reconcile(): Promise<void> {
-    const { view: storeView, member: memberReport, site } = decisions.state();
-    const epochRecord = storeView?.epoch?.value;
-    const storedSet = storeView?.opened;
-    const isServing =
-      epochRecord?.phase === "opened" &&
-      epochRecord.primary === site &&
-      memberReport.promotedEpoch === epochRecord.epoch;
-    options.problems.report("bypassed commits", isServing ? bypassProblems(storedSet?.value) : []);
-    options.problems.report(
-      "unprotected writes",
-      isServing ? unprotectedProblems(storedSet?.value.unprotected, plan.expendable, plan.engine) : [],
-    );
-    options.problems.report(
-      "forced recovery",
-      isServing && storedSet?.value.degraded === true ? [DEGRADED] : [],
-    );
-    if (!isServing || storedSet == null || storedSet.value.epoch !== epochRecord.epoch) {
-      progress = {};
-      backlogs.clear();
-      reconnectDeadlines = new Map();
-      loadedConfig = null;
-      senderConfig = null;
-      backendConfig = null;
-      bypassedCommits = null;
-      unprotectedWrites = null;
+    const serving = servingOf(decisions.state());
+    reportProblems(options, serving?.storedSet);
+    if (serving === null || serving.storedSet.epoch !== serving.epochRecord.epoch) {
+      tracked = nothingTracked();
       return;
     }
+    const { view, epochRecord, storedSet } = serving;
     if (servedEpoch?.epoch !== epochRecord.epoch)
       servedEpoch = { epoch: epochRecord.epoch, sinceMs: clock.nowMs() };
-    if (isStoreUpdatePending) {
-      const settled = await storeClient.swap(
-        author,
-        currentHost().newId(),
-        { compare: [], write: [] },
-        actionTimeout(),
-      );
-      if (settled.kind !== "swapped") return;
-      isStoreUpdatePending = false;
-      settledRevision = settled.revision;
-    }
-    if (poller.requestedAtMs() <= decidedAtMs) return;
+    if (records.isUnsettled()) await records.settle();
+    if (records.isUnsettled() || poller.requestedAtMs() <= decidedAtMs) return;
     decidedAtMs = poller.requestedAtMs();
     const observed = poller.observed();
     const { replication, unprotected } = observed.kind === "known" ? observed.value : {};
     if (replication === undefined) return;
-    bypassedCommits = trackBypassedCommits(bypassedCommits, replication, storedSet.value);
-    const isBypassed = bypassedCommits.requiredPosition !== null && storedSet.value.acknowledgements > 0;
-    if (isBypassed !== (storedSet.value.bypassed === true) && (storeView?.revision ?? 0) >= settledRevision)
-      return await storeSynchronousSet(
-        { ...storedSet.value, bypassed: isBypassed || undefined },
-        storeView,
-        isBypassed
+    const change = trackUnreplicatedWrites(serving, replication, unprotected);
+    if (change !== null) return await records.storeSynchronousSet(view, change.next, change.description);
+    const nowMs = clock.nowMs();
+    trackStandbys(replication, nowMs);
+    const needsBackends =
+      plan.acknowledgements > 0 &&
+      options.reloadsAtOnce !== true &&
+      isBecomingSynchronous(storedSet, replication);
+    const next = tracked.loaded.observe(replication, needsBackends);
+    if (next === "checkpoint") await checkpoint();
+    if (next === "plan")
+      await performStep(serving, setStateOf(serving, replication, nowMs), servedEpoch.sinceMs);
+  }
+
+  /** Returns the record to store, if the stored one misstates which writes the standbys may lack. */
+  function trackUnreplicatedWrites(
+    { view, storedSet }: Serving,
+    replication: ReplicationView,
+    unprotected: MemberObservation["unprotected"],
+  ): { readonly next: SynchronousSet; readonly description: string } | null {
+    tracked.bypassedCommits = trackBypassedCommits(tracked.bypassedCommits, replication, storedSet);
+    const isBypassed = tracked.bypassedCommits.requiredPosition !== null && storedSet.acknowledgements > 0;
+    if (isBypassed !== (storedSet.bypassed === true) && records.isCurrent(view))
+      return {
+        next: { ...storedSet, bypassed: isBypassed || undefined },
+        description: isBypassed
           ? "recording that acknowledged commits may be on no synchronous standby"
           : "recording that the synchronous standbys have every acknowledged commit again",
-      );
-    unprotectedWrites = trackUnprotectedWrites(unprotectedWrites, unprotected, replication, storedSet.value);
-    const { names } = unprotectedWrites;
-    if (
-      String(names) !== String(storedSet.value.unprotected ?? []) &&
-      (storeView?.revision ?? 0) >= settledRevision
-    )
-      return await storeSynchronousSet(
-        { ...storedSet.value, unprotected: names.length === 0 ? undefined : names },
-        storeView,
-        `recording the writes that replication does not protect (${names.join(", ") || "none"})`,
-      );
-    const nowMs = clock.nowMs();
-    progress = trackStandbyProgress(options.isLapsed() ? {} : progress, replication, plan.candidates, nowMs);
-    backlogs = new Map(
+      };
+    tracked.unprotectedWrites = trackUnprotectedWrites(
+      tracked.unprotectedWrites,
+      unprotected,
+      replication,
+      storedSet,
+    );
+    const { names } = tracked.unprotectedWrites;
+    if (String(names) === String(storedSet.unprotected ?? []) || !records.isCurrent(view)) return null;
+    return {
+      next: { ...storedSet, unprotected: names.length === 0 ? undefined : names },
+      description: `recording the writes that replication does not protect (${names.join(", ") || "none"})`,
+    };
+  }
+
+  function trackStandbys(replication: ReplicationView, nowMs: number): void {
+    const { progress, backlogs, reconnectDeadlines } = tracked;
+    tracked.progress = trackStandbyProgress(
+      options.isLapsed() ? {} : progress,
+      replication,
+      plan.candidates,
+      nowMs,
+    );
+    tracked.backlogs = new Map(
       replication.standbys.map((each) => [each.name, trackReplay(backlogs.get(each.name), each, nowMs)]),
     );
-    reconnectDeadlines = withoutReconnected(reconnectDeadlines, replication);
-    const engineConfig = JSON.stringify(replication.acknowledgement);
-    const previousSenderConfig = senderConfig;
-    senderConfig = sendersUseConfiguredNames(replication) ? engineConfig : null;
-    if (senderConfig === null) loadedConfig = null;
-    else if (loadedConfig?.config !== engineConfig) {
-      if (
-        plan.acknowledgements > 0 &&
-        options.reloadsAtOnce !== true &&
-        isBecomingSynchronous(storedSet.value, replication) &&
-        backendConfig !== engineConfig
-      ) {
-        if (previousSenderConfig === engineConfig && (await checkpointSucceeds()))
-          backendConfig = engineConfig;
-        return; // only a position from a later observation is usable
-      }
-      loadedConfig = { config: engineConfig, position: replication.flushed };
-    }
-    const setState: SynchronousSetState = {
-      synchronousSet: storedSet.value,
-      replication,
-      progress,
-      acknowledgements: plan.acknowledgements,
-      whenReplicaLost: whenReplicaLostNow(decisions.state()),
-      regions: plan.regions,
-      promotableSites: promotableSites(plan.candidates, storeView),
-      slowToReplay: plan.candidates.filter(
-        (name) => replayBacklogMs(backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,
-      ),
-      discardsUnappliedLog: options.discardsUnappliedLog === true,
-      reconnectDeadlines,
-      impaired: plan.candidates.filter((name) => isImpaired(name, storeView)),
-      maxHealthyLag: options.maxHealthyLag,
-      reloadPosition: loadedConfig?.position ?? null,
-      isStoreUpdatePending: (storeView?.revision ?? 0) < settledRevision,
-      nowMs,
-    };
+    tracked.reconnectDeadlines = withoutReconnected(reconnectDeadlines, replication);
+  }
+
+  const setStateOf = (
+    { view, storedSet }: Serving,
+    replication: ReplicationView,
+    nowMs: number,
+  ): SynchronousSetState => ({
+    synchronousSet: storedSet,
+    replication,
+    progress: tracked.progress,
+    acknowledgements: plan.acknowledgements,
+    whenReplicaLost: whenReplicaLostNow(decisions.state()),
+    regions: plan.regions,
+    promotableSites: promotableSites(plan.candidates, view),
+    slowToReplay: plan.candidates.filter(
+      (name) => replayBacklogMs(tracked.backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,
+    ),
+    discardsUnappliedLog: options.discardsUnappliedLog === true,
+    reconnectDeadlines: tracked.reconnectDeadlines,
+    impaired: plan.candidates.filter((name) => isImpaired(name, view)),
+    maxHealthyLag: options.maxHealthyLag,
+    reloadPosition: tracked.loaded.position(),
+    isStoreUpdatePending: !records.isCurrent(view),
+    nowMs,
+  });
+
+  async function performStep(
+    { view, epochRecord, storedSet }: Serving,
+    setState: SynchronousSetState,
+    servedSinceMs: number,
+  ): Promise<void> {
     const step = planSynchronousSet(setState);
     if (step.do === "refuse") return log.warning(step.reason);
-    const mayEndDegradation = step.do === "nothing" && !setState.isStoreUpdatePending;
-    if (storedSet.value.degraded === true && mayEndDegradation && hasPlannedStandbys(setState))
-      return await storeSynchronousSet(
-        { ...storedSet.value, degraded: undefined },
-        storeView,
-        "recording that the standbys are back after the forced recovery",
-      );
-    if (step.do === "set-standbys") {
-      const { standbys: members, acknowledgements: count } = step.engine;
-      loadedConfig = null;
-      senderConfig = null;
-      backendConfig = null;
-      const outcome = await member.perform(
-        { kind: "acknowledge", acknowledgement: { count, members } },
-        actionTimeout(),
-      );
-      decidedAtMs = clock.nowMs();
-      // A newly added standby may have to reconnect, so restart its progress timer.
-      const previousMembers = replication.acknowledgement?.members ?? [];
-      const added = members.filter((name) => !previousMembers.includes(name));
-      if (options.discardsUnappliedLog === true)
-        reconnectDeadlines = recordAdmissions(reconnectDeadlines, added, decidedAtMs, storeClient);
-      const resetProgress = { flushed: -1, sinceMs: clock.nowMs() };
-      progress = { ...progress, ...Object.fromEntries(added.map((name) => [name, resetProgress])) };
-      log.info(
-        `setting synchronous standbys in the database to ${count} of ${members.join(", ") || "none"}: ${outcome.kind}`,
-      );
-    }
-    if (
-      step.do === "nothing" &&
-      nowMs - servedEpoch.sinceMs >= STABLE_PERIOD_MS &&
-      epochRecord.falseAlarms !== undefined
-    ) {
-      const { falseAlarms: _falseAlarms, ...epoch } = epochRecord;
-      const compare = [{ key: `${STATE_PREFIX}epoch`, revision: storeView?.epoch?.revision ?? 0 }];
-      const swapOutcome = await storeClient.swap(
-        author,
-        currentHost().newId(),
-        { compare, write: serialiseStateWrites({ epoch }) },
-        actionTimeout(),
-      );
-      isStoreUpdatePending = swapOutcome.kind === "unknown";
-      if (swapOutcome.kind === "swapped") settledRevision = swapOutcome.revision;
-    }
+    if (step.do === "set-standbys")
+      return await setStandbys(step.engine.standbys, step.engine.acknowledgements, setState.replication);
     if (step.do === "store") {
       const { voters: standbys, acknowledgements } = step.store;
-      await storeSynchronousSet(
-        { ...storedSet.value, standbys, acknowledgements },
-        storeView,
+      return await records.storeSynchronousSet(
+        view,
+        { ...storedSet, standbys, acknowledgements },
         `recording synchronous standbys in the consensus store as ${acknowledgements} of ${standbys.join(", ") || "none"}`,
       );
     }
+    if (step.do !== "nothing") return;
+    if (storedSet.degraded === true && !setState.isStoreUpdatePending && hasPlannedStandbys(setState))
+      return await records.storeSynchronousSet(
+        view,
+        { ...storedSet, degraded: undefined },
+        "recording that the standbys are back after the forced recovery",
+      );
+    if (setState.nowMs - servedSinceMs >= STABLE_PERIOD_MS && epochRecord.falseAlarms !== undefined)
+      await records.resetFalseAlarms(view, epochRecord);
   }
 
-  /** Replaces the synchronous set that `store` shows. */
-  async function storeSynchronousSet(
-    next: SynchronousSet,
-    storeView: ClusterView | null,
-    description: string,
+  async function setStandbys(
+    members: readonly string[],
+    count: number,
+    before: ReplicationView,
   ): Promise<void> {
-    const compare = [
-      { key: `${STATE_PREFIX}epoch`, revision: storeView?.epoch?.revision ?? 0 },
-      { key: `${STATE_PREFIX}opened`, revision: storeView?.opened?.revision ?? 0 },
-    ];
-    const write = serialiseStateWrites({ opened: next });
-    const swapOutcome = await storeClient.swap(
-      author,
-      currentHost().newId(),
-      { compare, write },
+    tracked.loaded = trackLoadedStandbys();
+    const outcome = await member.perform(
+      { kind: "acknowledge", acknowledgement: { count, members } },
       actionTimeout(),
     );
-    isStoreUpdatePending = swapOutcome.kind === "unknown";
-    if (swapOutcome.kind === "swapped") settledRevision = swapOutcome.revision;
-    log.info(`${description}: ${SWAP_OUTCOMES[swapOutcome.kind]}`);
+    decidedAtMs = clock.nowMs();
+    // A newly added standby may have to reconnect, so restart its progress timer.
+    const previousMembers = before.acknowledgement?.members ?? [];
+    const added = members.filter((name) => !previousMembers.includes(name));
+    if (options.discardsUnappliedLog === true)
+      tracked.reconnectDeadlines = recordAdmissions(
+        tracked.reconnectDeadlines,
+        added,
+        decidedAtMs,
+        storeClient,
+      );
+    const resetProgress = { flushed: -1, sinceMs: clock.nowMs() };
+    tracked.progress = {
+      ...tracked.progress,
+      ...Object.fromEntries(added.map((name) => [name, resetProgress])),
+    };
+    log.info(
+      `setting synchronous standbys in the database to ${count} of ${members.join(", ") || "none"}: ${outcome.kind}`,
+    );
   }
 
-  /**
-   * Ensures that all backends know the synchronous set. PostgreSQL's checkpointer informs them, and it reloads its
-   * settings before starting a requested checkpoint, so they know once that checkpoint completes.
-   */
-  async function checkpointSucceeds(): Promise<boolean> {
+  async function checkpoint(): Promise<void> {
     const timeoutSignal = AbortSignal.any([signal, abortAfter(CHECKPOINT_MAX_MS)]);
-    return (await member.perform({ kind: "checkpoint" }, timeoutSignal)).kind === "done";
+    const outcome = await member.perform({ kind: "checkpoint" }, timeoutSignal);
+    if (outcome.kind === "done") tracked.loaded.recordCheckpoint();
   }
 
   while (!signal.aborted) {

@@ -6,7 +6,7 @@
 //                                                         └─start ──► running ──exit──► check again
 import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
-import type { MemberSpec, MemberObservation, MembershipState } from "../../../engines/contracts/engine.ts";
+import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import {
   type DataState,
@@ -16,28 +16,11 @@ import {
 } from "./consensus-decision.ts";
 import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
 import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
-import { type PeerDataState, fetchPeerData, PEER_LONG_TIMEOUT_MS } from "../loop/peer-status.ts";
+import { consensusPeers, type ConsensusPeersOptions, type PeerSurvey } from "./consensus-peers.ts";
 import { currentHost } from "../../host.ts";
 
 /** `spec.cluster` is ignored, because it is decided here. */
-export interface ConsensusMemberOptions extends MemberProcessOptions {
-  /**
-   * The site that bootstraps a new cluster alone, which the others then join. If absent, all sites bootstrap together.
-   */
-  readonly bootstrapSite?: string;
-  /** The member rebuilds the cluster, so it ignores the other sites until it has been ready once. */
-  readonly startsAlone?: boolean;
-  /**
-   * Returns the sites through which this member may join, if others may belong to another cluster. The cluster may then also
-   * have fewer members than `spec`.
-   */
-  readonly confirmedPeers?: (signal: AbortSignal) => Promise<readonly string[]>;
-  /** Queries another site's data state. The default asks its agent about the workload's member. */
-  readonly peerData?: (
-    peer: Pick<MemberSpec, "name" | "address">,
-    signal: AbortSignal,
-  ) => Promise<PeerDataState>;
-}
+export type ConsensusMemberOptions = MemberProcessOptions & ConsensusPeersOptions;
 
 export interface ConsensusMemberStatus {
   readonly state: "waiting" | "replacing" | "running" | "stopped";
@@ -64,18 +47,13 @@ const WAIT_MS = 150;
 const INCOMPATIBLE_RETRY_MS = 1_000;
 
 export function startConsensusMember(options: ConsensusMemberOptions): ConsensusMember {
-  const { plan, engine, installed, dataDirectory, clock, log } = options;
-  let { spec } = options;
-  if (options.startsAlone === true)
-    spec = { ...spec, members: spec.members.filter(({ name }) => name === spec.name) };
+  const { plan, engine, installed, spec, dataDirectory, clock, log } = options;
   const stop = new AbortController();
-  const queryPeer =
-    options.peerData ??
-    ((peer, signal) => fetchPeerData(peer, "member", signal, clock, PEER_LONG_TIMEOUT_MS));
-  const attachment = engine.attach(options.spec);
+  const peers = consensusPeers(options, stop.signal);
+  const attachment = engine.attach(spec);
   const launcher = currentHost().memberProcess(options);
   const bootstrapMarkerFile = join(dataDirectory, "founding");
-  const unknownReading = (reason: string): Reading<MemberObservation> => ({
+  const unknownReading = (reason: string): Reading<never> => ({
     kind: "unknown",
     reason,
     sinceMs: clock.nowMs(),
@@ -93,6 +71,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   let isReady = false;
   let failedStarts = 0;
   let startFailures: readonly string[] = [];
+  let peerVersions: PeerSurvey["versions"] = [];
   let term = -1;
   let leader: string | null = null;
 
@@ -107,70 +86,28 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     return (await currentHost().listDirectory(dataDirectory)).includes("founding") ? "founding" : "present";
   }
 
-  /** The versions reported by other sites' agents, which are needed for sites whose member is not running. */
-  let peerVersions: readonly { readonly site: string; readonly version: string }[] = [];
-
-  /** `spec` without the sites that the last check could not confirm as members of this cluster. */
-  let contactSpec = spec;
-
-  async function queryMembership(): Promise<Reading<MembershipState>> {
-    const confirmed = await options.confirmedPeers?.(stop.signal);
-    if (confirmed !== undefined)
-      contactSpec = {
-        ...spec,
-        members: spec.members.filter(({ name }) => name === spec.name || confirmed.includes(name)),
-      };
-    const reading = (engine.membership ?? engine.activeActive)?.membershipState(contactSpec, stop.signal);
-    return (await reading) ?? unknownMembership("this engine has no cluster membership");
-  }
-
-  /** A member that joins must name exactly the cluster's members. Returns null if they cannot be listed. */
-  async function initialMembers(clusterState: "new" | "existing"): Promise<MemberSpec["members"] | null> {
-    if (clusterState === "new" && options.bootstrapSite !== undefined)
-      return spec.members.filter(({ name }) => name === spec.name);
-    const isJoining = clusterState === "existing" && status.data === "empty";
-    if (!isJoining || options.confirmedPeers === undefined) return spec.members;
-    return (await engine.membership?.registeredSites?.(contactSpec, spec.members, stop.signal)) ?? null;
-  }
-
   async function decide(): Promise<MemberStartDecision> {
     peerVersions = [];
-    const ownDataState = await readDataState();
-    updateStatus({ data: ownDataState });
+    const dataState = await readDataState();
+    updateStatus({ data: dataState });
     // A member with data starts at once. Its membership is checked only after a failed start.
-    if (ownDataState !== "empty") {
-      const membership = failedStarts === 0 ? unknownMembership("not checked") : await queryMembership();
-      return decideMemberStart({ dataState: ownDataState, membership, peers: [], startFailures });
+    if (dataState !== "empty") {
+      const membership = failedStarts === 0 ? unknownReading("not checked") : await peers.queryMembership();
+      return decideMemberStart({ dataState, membership, peers: [], startFailures });
     }
-    const otherMembers = spec.members.filter(({ name }) => name !== spec.name);
-    const [membership, ...peerData] = await Promise.all([
-      queryMembership(),
-      ...otherMembers.map((peer) => queryPeer(peer, stop.signal)),
-    ]);
-    peerVersions = otherMembers.flatMap(({ name: site }, index) => {
-      const version = peerData[index]?.version;
-      return version === undefined ? [] : { site, version };
-    });
-    const peers = otherMembers.map(({ name }, index) => ({
-      site: name,
-      data: peerData[index] ?? unknownReading("not checked"),
-    }));
-    return decideMemberStart({
-      dataState: ownDataState,
-      membership,
-      peers: peers as Parameters<typeof decideMemberStart>[0]["peers"],
-      bootstrapSite: options.bootstrapSite ?? null,
-    });
+    const { versions, ...findings } = await peers.survey();
+    peerVersions = versions;
+    return decideMemberStart({ ...findings, dataState, bootstrapSite: options.bootstrapSite ?? null });
   }
-  const unknownMembership = (reason: string) => ({
-    kind: "unknown" as const,
-    reason,
-    sinceMs: clock.nowMs(),
-  });
 
   /** Whether the installed version is compatible with the data and the other sites. If not, the remedy is reported. */
   async function isVersionCompatible(): Promise<boolean> {
-    const refusal = await engine.membership?.startRefusal(installed, spec, peerVersions, stop.signal);
+    const refusal = await engine.membership?.startRefusal(
+      installed,
+      peers.ownSpec(),
+      peerVersions,
+      stop.signal,
+    );
     const operatorAction = refusal == null ? null : `${refusal.what}; ${refusal.next}`;
     if (refusal != null && operatorAction !== status.asksPerson)
       log.error(`${refusal.code} ${operatorAction}`);
@@ -189,7 +126,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
 
   async function replace(because: string): Promise<void> {
     updateStatus({ state: "replacing", because });
-    const outcome = await engine.membership?.replace(contactSpec, stop.signal);
+    const outcome = await engine.membership?.replace(peers.contactSpec(), stop.signal);
     if (outcome?.kind !== "done")
       return await wait(outcome?.failure.what ?? "this engine cannot replace a member");
     await currentHost().removeTree(spec.memberDirectory); // any remaining data belongs to the removed member
@@ -198,7 +135,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   }
 
   async function runOnce(clusterState: "new" | "existing", because: string): Promise<void> {
-    const members = await initialMembers(clusterState);
+    const members = await peers.initialMembers(clusterState, status.data);
     if (members === null) return await wait("the other members do not answer");
     if (clusterState === "new") await currentHost().writeFileAtomic(bootstrapMarkerFile, "");
     const launch = engine.launch(installed, { ...spec, members, clusterState }, plan);
@@ -271,7 +208,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     }
     if (becomesReady) {
       isReady = true;
-      if (options.startsAlone === true) [spec, contactSpec] = [options.spec, options.spec];
+      peers.markReady();
       failedStarts = 0;
       log.emit({ event: "member-ready", member: spec.name, role: value.role, term });
     }
