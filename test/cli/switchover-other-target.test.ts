@@ -74,6 +74,21 @@ test("a switchover fails if a site other than the target becomes the primary", a
   assert.equal(code, 1);
 });
 
+test("a failover that promotes another site advises a switchover, and not another failover", async (t) => {
+  t.after(() => (ended = DONE));
+  ended = { ...DONE, kind: "failover", from: "frankfurt" };
+  const { code, stderr } = await outlast(
+    "failover",
+    "--depose-primary",
+    "--reason",
+    "disk",
+    "--to",
+    "london",
+  );
+  assert.match(stderr, /ANOTHER_SERVES the primary is paris, not london.*'outlast switchover --to london'/s);
+  assert.equal(code, 1);
+});
+
 test("a failover fails if the healthy primary that it was to replace serves again", async (t) => {
   t.after(() => (ended = DONE));
   ended = { ...DONE, kind: "failover" };

@@ -47,7 +47,7 @@ export async function verifyNewPrimary(
         "ANOTHER_SERVES",
         `the primary is ${primary}, not ${to ?? "another site"}`,
         `site ${to ?? primary}`,
-        "the target was behind or failed; run the command again once 'outlast status' shows that it is ready",
+        `the most advanced site that reports its log in time is promoted; to move the primary, wait until 'outlast status' shows that the target has caught up, then run 'outlast switchover --to ${to ?? "SITE"}'`,
         1,
       );
 }
