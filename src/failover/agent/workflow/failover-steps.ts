@@ -179,13 +179,13 @@ export function failoverStepPerformers({
         // The position of a reverted log promises nothing.
         const assumedPosition =
           assessment.highest?.reverted === true ? undefined : assessment.highest?.position;
+        const backupAt =
+          workflow.request.restores === true ? workflow.request.coordinator : assessment.earlierLog?.site;
         const acceptedLoss = {
           by: requestedBy,
           reason: reason ?? describeLoss(assessment),
           ...(assumedPosition === undefined ? {} : { upTo: assumedPosition }),
-          ...(assumedPosition === undefined && workflow.request.restores === true
-            ? { backupAt: workflow.request.coordinator }
-            : {}),
+          ...(assumedPosition === undefined && backupAt !== undefined ? { backupAt } : {}),
         };
         decisions.dispatch({
           kind: "start-failover",

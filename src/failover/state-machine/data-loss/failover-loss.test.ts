@@ -269,3 +269,18 @@ test("unprotected writes make the estimate unknown, but do not hold the failover
   assert.deepEqual([assessment.estimate.ms, assessment.complete, assessment.within], [null, true, true]);
   assert.match(describeLoss(assessment), /is unknown: commits of role app do not wait/);
 });
+
+test("a log of an earlier epoch is offered only if no site has any of the primary's epoch", () => {
+  const logs = [standby("frankfurt", 9_000, 2), standby("london", 500, 3), standby("rome", 700, 3)];
+  const assessment = judge({ logs });
+  assert.deepEqual([assessment.earlierLog, assessment.within], [{ site: "rome", epoch: 3 }, false]);
+  assert.match(
+    describeLoss(assessment),
+    /rome continues from epoch 3, and every write of the later epochs is lost/,
+  );
+  const offeredWith = (log: ReportedLog) => judge({ logs: [...logs, log] }).earlierLog?.site;
+  assert.equal(offeredWith({ ...standby("oslo", 800, 3), unpromotable: true }), "rome");
+  assert.equal(offeredWith({ ...standby("oslo", 800, 3), role: "down" }), "rome");
+  assert.equal(offeredWith({ ...standby("oslo", 800), unpromotable: true }), undefined);
+  assert.equal(offeredWith({ ...standby("paris", 800), role: "primary" }), undefined);
+});

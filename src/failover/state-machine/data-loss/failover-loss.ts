@@ -100,6 +100,17 @@ function relianceOnRestartedVoters(
       );
 }
 
+/** Ranks the logs as a forced recovery does. A site that has some of `epoch`, but cannot be promoted, should be repaired instead. */
+function bestLogBefore(epoch: number, logs: readonly ReportedLog[]): LossAssessment["earlierLog"] {
+  if (logs.some(({ lastEpoch }) => lastEpoch !== null && lastEpoch >= epoch)) return undefined;
+  const [best] = logs
+    .filter(
+      ({ role, lastEpoch, unpromotable }) => role !== "down" && lastEpoch !== null && unpromotable !== true,
+    )
+    .toSorted((a, b) => (b.lastEpoch ?? 0) - (a.lastEpoch ?? 0) || (b.position ?? 0) - (a.position ?? 0));
+  return best && { site: best.site, epoch: best.lastEpoch ?? 0 };
+}
+
 export function assessFailoverLoss(
   inputs: FailoverLossInputs,
   rpoObjectiveMs: number,
@@ -175,6 +186,7 @@ export function assessFailoverLoss(
   );
   const isWithinRpo = checkLossBudget(estimate, rpoObjectiveMs, null).kind === "within";
   const rolledBack = logs.filter(isRolledBack).map(({ site }) => site);
+  const earlierLog = bestLogBefore(synchronousSet.epoch, logs);
   const primaryAnswers = logs.some(({ site }) => site === synchronousSet.primary);
   const unreported = expectedSites.filter(
     (name) =>
@@ -190,6 +202,7 @@ export function assessFailoverLoss(
     complete: hasAllWrites,
     primaryAnswers,
     highest: mostAdvanced,
+    ...(earlierLog === undefined ? {} : { earlierLog }),
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
     ...(unreported.length === 0 ? {} : { unreported }),
     ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
@@ -251,6 +264,7 @@ export function describeLoss({
   within: isWithinRpo,
   complete: hasAllWrites,
   highest: mostAdvanced,
+  earlierLog,
   rolledBack = [],
   unreported = [],
   restartedPrimary,
@@ -279,6 +293,11 @@ export function describeLoss({
     mostAdvanced === null
       ? "no site on the primary's timeline both answers and can be promoted, so first see whether one can be repaired"
       : `the most advanced site is ${mostAdvanced.site}, at log position ${mostAdvanced.position}`,
+    ...(earlierLog === undefined
+      ? []
+      : [
+          `otherwise ${earlierLog.site} continues from epoch ${earlierLog.epoch}, and every write of the later epochs is lost`,
+        ]),
     lastKnown === null
       ? "the primary's last log position is unknown"
       : `the primary was at log position ${lastKnown.position} when last seen, at least ${Math.round(lastKnown.ageMs)} ms ago`,
