@@ -12,7 +12,13 @@ export interface Failure extends Problem {
 
 export type Reading<T> =
   | { readonly kind: "known"; readonly value: T; readonly atMs: number }
-  | { readonly kind: "unknown"; readonly reason: string; readonly sinceMs: number };
+  /** `isSilent` marks a local database that runs, but has neither answered nor refused the request. */
+  | {
+      readonly kind: "unknown";
+      readonly reason: string;
+      readonly sinceMs: number;
+      readonly isSilent?: true | undefined;
+    };
 
 export type Outcome<T = void> =
   | { readonly kind: "done"; readonly value: T }

@@ -78,7 +78,12 @@ const observation = z.object({
 /** Times are CLOCK_MONOTONIC in ms, and are comparable only between processes on one machine. */
 const reading = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("known"), value: observation, atMs: z.number() }),
-  z.object({ kind: z.literal("unknown"), reason: z.string(), sinceMs: z.number() }),
+  z.object({
+    kind: z.literal("unknown"),
+    reason: z.string(),
+    sinceMs: z.number(),
+    isSilent: z.literal(true).optional(),
+  }),
 ]);
 
 export const agentSiteReportSchema = z.object({

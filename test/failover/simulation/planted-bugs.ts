@@ -36,7 +36,12 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   /** A failover waited ten minutes for a standby whose database hung. */
   "hung-standby": {
     seeds: [189, 235, 323],
-    edits: [["failover/agent/workflow/lost-sites.ts", "member.pid !== null", "false"]],
+    edits: [["failover/agent/workflow/lost-sites.ts", "observed.isSilent === true", "false"]],
+  },
+  /** A failover waited ten minutes for a chosen primary whose database hung. */
+  "hung-promotion": {
+    seeds: [165],
+    edits: [["failover/agent/workflow/lost-sites.ts", "broken.includes(primary)", "false"]],
   },
   /** A switchover waited an hour for the checkpoint of a database that hung, and blocked the failover. */
   "hung-checkpoint": {
@@ -52,6 +57,11 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   "outdated-progress": {
     seeds: [554],
     edits: [["failover/agent/workflow/requests.ts", "const running = isCurrent", "const running = true"]],
+  },
+  /** No failover promoted a site if the primary's disk was lost, and the others had only an earlier epoch. */
+  "earlier-log": {
+    seeds: [508],
+    edits: [[FAILOVER_STEPS, "assessment.earlierLog?.site", "undefined"]],
   },
   /** Two agents took a slow step over from each other for ever (b7769385). */
   "discarded-step": {

@@ -61,6 +61,8 @@ export interface DataMember extends AsyncDisposable {
 
 /** For a planned shutdown, which writes a checkpoint. */
 export const CLEAN_SHUTDOWN_MS = 120_000;
+/** Just below the engines' timeouts for an observation. A database in crash recovery refuses one at once. */
+const SILENT_MS = 450;
 const KILL_GRACE_MS = 50;
 const STOP_AGAIN_MS = 500;
 const OUTGROWN_EVERY_MS = 1_000;
@@ -169,12 +171,14 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
         const reason = startFailure === null ? "not running" : `failed to start: ${startFailure}`;
         return { kind: "unknown", reason, sinceMs: clock.nowMs() };
       }
+      const requestedAtMs = clock.nowMs();
       const reading = await replicatedMember.observe(signal);
+      const isSilent = reading.kind === "unknown" && clock.nowMs() - requestedAtMs >= SILENT_MS;
       if (isUnresponsiveOrReplaying(reading)) await restartIfLimitsTooLow(observedProcess, signal);
       if (running !== observedProcess)
         return { kind: "unknown", reason: "the process has exited", sinceMs: clock.nowMs() };
       if (reading.kind === "known") hasResponded = true;
-      return reading;
+      return isSilent ? { ...reading, isSilent } : reading;
     },
     async perform(action, signal) {
       const outcome = await replicatedMember.perform(action, signal).catch(diskOutcome);

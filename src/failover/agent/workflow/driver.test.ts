@@ -182,3 +182,12 @@ test("a promotion that is stuck for ten minutes ends its workflow, unless a site
   assert.match((await drive(scenario)).workflow.endedBecause ?? "", /outlast fence --site london/);
   assert.equal((await drive({ ...scenario, isReplaying: true })).workflow.ended, null);
 });
+
+test("a failover ends soon if the database of the chosen primary does not answer", async () => {
+  const { workflow } = await drive({
+    named: "london",
+    running: ["london", "rome"],
+    unpromotable: ["london"],
+  });
+  assert.match(workflow.endedBecause ?? "", /does not answer.*outlast fence --site london/);
+});

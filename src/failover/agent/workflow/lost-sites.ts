@@ -1,5 +1,6 @@
 // Notices that a workflow waits for sites that are lost or stuck. Only one workflow runs at a time, so it would block the
 // operator's next one, such as the failover that accepts their loss.
+import type { Reading } from "../../../core/outcome.ts";
 import { formatPlural } from "../../../core/text/quantities.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
@@ -61,9 +62,13 @@ export function lostSitesCheck(
           reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it. 'outlast status' shows whether one is still recovering or needs repair, such as 'outlast reinitialise', and ${primary} then starts serving by itself`,
           waitMs: CONFIRM_MS,
         };
+      const isPrimaryBroken = broken.includes(primary);
+      const symptom = isPrimaryBroken
+        ? "its database does not answer or cannot be promoted"
+        : `has not begun to serve for ${PROMOTION_WAIT_MS / 60_000} minutes`;
       return {
-        reason: `${primary} was chosen as the primary, but has not begun to serve for ${PROMOTION_WAIT_MS / 60_000} minutes. Fix the cause that 'outlast status' shows, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`,
-        waitMs: PROMOTION_WAIT_MS,
+        reason: `${primary} was chosen as the primary, but ${symptom}. Fix the cause that 'outlast status' shows, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`,
+        waitMs: isPrimaryBroken ? CONFIRM_MS : PROMOTION_WAIT_MS,
       };
     }
     if (phase !== "sealing" || (await context.isAnySiteReplaying())) return null;
@@ -88,8 +93,6 @@ export function lostSitesCheck(
   };
 }
 
-/** Whether a database runs, but does not answer. One that is stopped for a clone or a rewind is making progress. */
-export const isUnresponsive = (member: {
-  readonly pid: number | null;
-  readonly observed: { readonly kind: string };
-}): boolean => member.pid !== null && member.observed.kind === "unknown";
+/** Whether a database runs, but does not answer at all. One that is starting, or is stopped for a clone or a rewind, is making progress. */
+export const isUnresponsive = (observed: Reading<unknown>): boolean =>
+  observed.kind === "unknown" && observed.isSilent === true;

@@ -273,13 +273,12 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           ...(await statuses()).flatMap(({ peer, status }) => (typeof status === "string" ? [] : peer.name)),
         ],
         brokenSites: async () => [
-          ...(decisions.state().member.promotionLimit === "unpromotable" ||
-          isUnresponsive({ pid: options.member.pid(), observed: options.observed() })
+          ...(decisions.state().member.promotionLimit === "unpromotable" || isUnresponsive(options.observed())
             ? [site]
             : []),
           ...(await statuses()).flatMap(({ peer, status }) =>
             typeof status !== "string" &&
-            (status.recovery?.unpromotable === true || isUnresponsive(status.member))
+            (status.recovery?.unpromotable === true || isUnresponsive(status.member.observed))
               ? peer.name
               : [],
           ),
