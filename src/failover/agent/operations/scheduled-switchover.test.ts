@@ -1,16 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { operationPerformers } from "./steps.ts";
+import { OPERATION_PERFORMERS } from "./steps.ts";
 import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
 function finishSwitchover(policy: object) {
-  return operationPerformers({
-    site: "paris",
-    plan: { policy, members: [], candidates: [] },
-    decisions: { state: () => ({ view: { epoch: { value: { phase: "opened", primary: "rome" } } } }) },
-    clock: virtualClock(),
-    signal: new AbortController().signal,
-  } as never).switchover({ request: { kind: "scheduled-switchover" } } as never);
+  return OPERATION_PERFORMERS.switchover(
+    {
+      site: "paris",
+      plan: { policy, members: [], candidates: [] },
+      decisions: { state: () => ({ view: { epoch: { value: { phase: "opened", primary: "rome" } } } }) },
+      clock: virtualClock(),
+      signal: new AbortController().signal,
+    } as never,
+    { request: { kind: "scheduled-switchover" } } as never,
+  );
 }
 
 test("a scheduled switchover of claims fails unless the application is seen to serve", async () => {

@@ -3,23 +3,19 @@
 //   operations/running     the one operation that runs
 //   operations/scheduled   the one scheduled switchover
 //   operations/settings    what `outlast config` has set and unset
-//   operations/ended/ID    the last ENDED_MAX operations, for `outlast history`
+//   operations/ended/ID    the last operations, for `outlast history`
 import * as z from "zod";
 import { operationSchema } from "../../../core/api/operations.ts";
 import { type RoutineOperation, OPERATION_STEP_KINDS } from "../../state-machine/operations/operation.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
-import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient, SwapOutcome } from "../store/client.ts";
-import { entriesToPrune } from "../store/history.ts";
-import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { currentHost } from "../../host.ts";
+import { openRecordStore } from "../steps/record-store.ts";
 
 const PREFIX = "operations/";
 const ENDED = `${PREFIX}ended/`;
 const SLOTS = ["running", "scheduled", "settings"] as const;
-const ENDED_MAX = 128;
-const TIMEOUT_MS = 2_000;
+const PENDING_KEYS = [`${PREFIX}running`, `${PREFIX}scheduled`];
 /** A swap is also refused if the agent does not know its author's cell revision yet. The refusal supplies it. */
 const SWAP_TRIES = 2;
 
@@ -72,8 +68,9 @@ export interface OperationsChange {
 export interface OperationStore {
   /** Returns null if the store did not respond. */
   read(signal: AbortSignal): Promise<StoredOperations | null>;
-  /** Lists running, scheduled and ended operations. With `id`, other ended operations are omitted. */
-  list(signal: AbortSignal, id?: string): Promise<readonly RoutineOperation[] | null>;
+  /** Lists running, scheduled and ended operations. */
+  all(signal: AbortSignal): Promise<readonly { readonly value: RoutineOperation }[] | null>;
+  find(id: string, signal: AbortSignal): Promise<RoutineOperation | null>;
   /** Atomic, and only if the changed slots are still as in `expected`. */
   write(
     expected: StoredOperations,
@@ -82,15 +79,15 @@ export interface OperationStore {
   ): Promise<SwapOutcome["kind"]>;
 }
 
-const parseEntry = <T>(schema: z.ZodType<T>, entry: StoreEntry | undefined): T | null =>
-  entry === undefined ? null : (schema.safeParse(JSON.parse(entry.value)).data ?? null);
+const parse = <T>(schema: z.ZodType<T>, text: string | undefined): T | null =>
+  text === undefined ? null : (schema.safeParse(JSON.parse(text)).data ?? null);
 
 /** For a store that is rebuilt from a copy: moves a running or scheduled operation to the history, and keeps any other entry. Pure. */
 export function cancelIfPending(
   entry: Pick<StoreEntry, "key" | "value">,
   endedBecause: string,
 ): Pick<StoreEntry, "key" | "value"> {
-  if (entry.key !== `${PREFIX}running` && entry.key !== `${PREFIX}scheduled`) return entry;
+  if (!PENDING_KEYS.includes(entry.key)) return entry;
   const operation = z.looseObject({ id: z.string() }).parse(JSON.parse(entry.value));
   return {
     key: ENDED + operation.id,
@@ -103,41 +100,32 @@ export function startOperationStore(
   author: string,
   wall: () => string,
 ): OperationStore {
-  const timeoutMs = linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient);
+  const records = openRecordStore<RoutineOperation>(storeClient, author, {
+    pendingKeys: PENDING_KEYS,
+    endedPrefix: ENDED,
+    parse: (text) => parse(storedOperationSchema, text),
+  });
   const enqueueSwap = serialQueue();
 
-  async function entries(query: { keys?: string[]; prefixes?: string[] }, signal: AbortSignal) {
-    const read = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
-      storeClient.readKeys(query, timeoutSignal),
-    );
-    return read.kind === "done" ? read.value.entries.filter(({ key }) => key.startsWith(PREFIX)) : null;
-  }
-
   return {
+    all: records.all,
+    find: records.find,
     async read(signal) {
-      const slotEntries = await entries({ keys: SLOTS.map((slot) => PREFIX + slot) }, signal);
+      const slotEntries = await records.read(signal, { keys: SLOTS.map((slot) => PREFIX + slot) });
       if (slotEntries === null) return null;
       const [running, scheduled, settings] = SLOTS.map((slot) =>
         slotEntries.find(({ key }) => key === PREFIX + slot),
       );
       return {
-        running: parseEntry(storedOperationSchema, running),
-        scheduled: parseEntry(storedOperationSchema, scheduled),
-        settings: parseEntry(sharedSettingsSchema, settings) ?? {},
+        running: parse(storedOperationSchema, running?.value),
+        scheduled: parse(storedOperationSchema, scheduled?.value),
+        settings: parse(sharedSettingsSchema, settings?.value) ?? {},
         revisions: {
           running: running?.revision ?? 0,
           scheduled: scheduled?.revision ?? 0,
           settings: settings?.revision ?? 0,
         },
       };
-    },
-    async list(signal, id) {
-      const keys = [`${PREFIX}running`, `${PREFIX}scheduled`];
-      const query = id === undefined ? { keys, prefixes: [ENDED] } : { keys: [...keys, ENDED + id] };
-      return (
-        (await entries(query, signal))?.flatMap((entry) => parseEntry(storedOperationSchema, entry) ?? []) ??
-        null
-      );
     },
     async write(expected, change, signal) {
       const slots = SLOTS.filter((slot) => change[slot] !== undefined);
@@ -148,23 +136,17 @@ export function startOperationStore(
       for (const slot of ["running", "scheduled"] as const) {
         const operation = change[slot];
         if (operation === undefined) continue;
-        const text = JSON.stringify({ ...operation, changedAt: wall() });
-        write.push({ key: PREFIX + slot, value: operation?.ended === null ? text : null });
-        if (operation?.ended == null) continue;
-        const prunedEntries = entriesToPrune(
-          (await entries({ prefixes: [ENDED] }, signal)) ?? [],
-          ENDED_MAX - 1,
-        );
-        write.push(
-          { key: ENDED + operation.id, value: text },
-          ...prunedEntries.map(({ key }) => ({ key, value: null })),
-        );
+        const record = operation && { ...operation, changedAt: wall() };
+        write.push({ key: PREFIX + slot, value: record?.ended === null ? JSON.stringify(record) : null });
+        if (record?.ended != null)
+          write.push(
+            records.endedWrite(record),
+            ...records.pruningWrites((await records.read(signal)) ?? []),
+          );
       }
       return await enqueueSwap(async () => {
         for (let tries = 0; tries < SWAP_TRIES; tries += 1) {
-          const swapOutcome = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
-            storeClient.swap(author, currentHost().newId(), { compare, write }, timeoutSignal),
-          );
+          const swapOutcome = await records.swap({ compare, write }, signal);
           // After an unknown outcome, a refusal could be caused by this very change.
           if (swapOutcome.kind !== "refused") return swapOutcome.kind;
         }

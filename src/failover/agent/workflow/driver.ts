@@ -1,6 +1,6 @@
-// Drives the running workflow together with the other agents. Each step runs on the site that it concerns. Other steps
-// run on the coordinator, or on any site if the coordinator is silent. src/failover/state-machine/workflows/orphaned-step.ts finishes the steps of a
-// silent site, and src/failover/state-machine/workflows/advance.ts chooses each action.
+// Supplies the running workflow's steps to the step driver (../steps/driver.ts). Each step runs on the site that it
+// concerns. Other steps run on the coordinator, or on any site if the coordinator is silent. In
+// src/failover/state-machine/workflows/, advance.ts chooses each action, and orphaned-step.ts finishes a silent site's step.
 import { isServing } from "../../state-machine/next-swap.ts";
 import {
   advanceWorkflow,
@@ -12,11 +12,11 @@ import {
   resumeWorkflow,
 } from "../../state-machine/workflows/advance.ts";
 import { decideAtOldPrimary, decideOrphanedStep } from "../../state-machine/workflows/orphaned-step.ts";
-import type { WorkflowStep } from "../../state-machine/workflows/steps.ts";
-import type { Log } from "../../../platform/runtime/log.ts";
+import { siteOfStep, type WorkflowStep } from "../../state-machine/workflows/steps.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { VersionedWorkflow } from "../../state-machine/cluster-view.ts";
-import { type StepPerformer, siteOfStep, stepPerformers, type StepContext } from "./step-performers.ts";
+import { type StepPerformer, stepPerformers, type StepContext } from "./step-performers.ts";
+import { type CurrentStep, driveSteps } from "../steps/driver.ts";
 import { lostSitesCheck } from "./lost-sites.ts";
 import { diskRefusal } from "../readiness/write-failures.ts";
 
@@ -25,7 +25,6 @@ const POLL_MS = 10;
 const IDLE_POLL_MS = 300;
 /** If the record is unchanged for this long, the coordinator is considered silent. */
 const SILENT_MS = 3_000;
-/** How long a site's agent must be unresponsive before another finishes its step. This allows for a restart. */
 const AGENT_DOWN_MS = 10_000;
 const DOWN_PROBE_EVERY_MS = 1_000;
 /** How long a step is observed before it is checked for an obstacle, and the interval of further checks. */
@@ -36,28 +35,20 @@ export async function driveWorkflows(
     readonly sites: readonly string[];
     /** Whether another site's agent responds. */
     readonly isResponding: (site: string) => Promise<boolean>;
-    readonly log: Log;
   },
 ): Promise<void> {
   const { site, sites, decisions, workflowStore, clock, signal, log } = context;
-  const performers = stepPerformers(context) as Readonly<Record<string, StepPerformer<WorkflowStep["kind"]>>>;
+  const performers = stepPerformers(context);
   let lastChange = { key: "", sinceMs: clock.nowMs() };
   /** This agent's last write, which the store's watch delivers a little later. */
   let lastWrite: { readonly storeId: string; readonly workflow: VersionedWorkflow } | null = null;
   /** The workflow taken over from a silent coordinator. Its remaining steps run without waiting. */
   let adoptedWorkflowId = "";
-  /** Tracks the silence of the site that the current step concerns. */
-  let silence = { site: "", sinceMs: 0, probedAtMs: 0 };
-
   const lostSitesReason = lostSitesCheck(context);
   let stuckCheckedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Returns a refusal if an observed step has been waiting for long and cannot finish. */
-  async function stuckOutcome(
-    performer: StepPerformer<WorkflowStep["kind"]>,
-    step: WorkflowStep,
-    record: WorkflowRecord,
-  ) {
+  async function stuckOutcome(performer: StepPerformer, step: WorkflowStep, record: WorkflowRecord) {
     if (clock.nowMs() - Math.max(lastChange.sinceMs, stuckCheckedAtMs) < STUCK_CHECK_MS) return null;
     const refusal = (await lostSitesReason(record)) ?? (await performer.stuckReason?.(step)) ?? null;
     stuckCheckedAtMs = clock.nowMs();
@@ -69,18 +60,6 @@ export async function driveWorkflows(
     const ownWrite = lastWrite?.storeId === view?.storeId ? lastWrite?.workflow : undefined;
     if (ownWrite !== undefined && view !== null && ownWrite.revision > view.revision) return ownWrite;
     return view?.runningWorkflow ?? null;
-  }
-
-  async function isAgentDown(stepSite: string): Promise<boolean> {
-    const nowMs = clock.nowMs();
-    const sinceProbeMs = nowMs - silence.probedAtMs;
-    if (silence.site !== stepSite || sinceProbeMs > AGENT_DOWN_MS)
-      silence = { site: stepSite, sinceMs: nowMs, probedAtMs: nowMs };
-    else if (sinceProbeMs > DOWN_PROBE_EVERY_MS) {
-      const isResponding = await context.isResponding(stepSite);
-      silence = { site: stepSite, sinceMs: isResponding ? nowMs : silence.sinceMs, probedAtMs: nowMs };
-    } else return false;
-    return nowMs - silence.sinceMs > AGENT_DOWN_MS;
   }
 
   const isAnyResponding = async (others: readonly string[]): Promise<boolean> =>
@@ -139,28 +118,28 @@ export async function driveWorkflows(
     return isSameStep && siteOfStep(step) !== site ? latest : workflow;
   }
 
-  /** Returns whether the workflow advanced, in which case the next step may also belong to this site. */
+  /** Returns whether the workflow advanced. The next step then follows at once, because clients are refused during a handover. */
   async function runStep(
     initialWorkflow: VersionedWorkflow,
     step: WorkflowStep,
     firstAction: WorkflowAction,
   ): Promise<boolean> {
-    const performer = performers[step.kind];
-    if (performer === undefined) throw new RangeError(`no handler for step ${step.kind}`);
+    const performer: StepPerformer = performers[step.kind];
     let workflow = initialWorkflow;
     let action = firstAction;
+    const checkCompletion = () => performer.proofOfCompletion?.(workflow.value, step) ?? "not done";
     while (!signal.aborted) {
       const { view } = decisions.state();
       if (view === null) return false;
       if (action.do === "check") {
-        const completion = performer.checkCompletion(step, workflow.value);
+        const completion = checkCompletion();
         if (completion === "not done" && performer.isPassive) {
           const result = await stuckOutcome(performer, step, workflow.value);
-          if (result === null || performer.checkCompletion(step, workflow.value) !== "not done") return false;
+          if (result === null || checkCompletion() !== "not done") return false;
           action = advanceWorkflow(workflow.value, { kind: "performed", result }, site);
         } else action = advanceWorkflow(workflow.value, { kind: "checked", completion }, site);
       } else if (action.do === "perform") {
-        const result = await performer.perform(step, workflow.value).catch(diskRefusal);
+        const result = await performer.perform(workflow.value, step).catch(diskRefusal);
         workflow = afterTakeover(workflow, step);
         action = advanceWorkflow(workflow.value, { kind: "performed", result }, site);
       } else if (action.do === "persist") {
@@ -188,18 +167,26 @@ export async function driveWorkflows(
     return false;
   }
 
-  while (!signal.aborted) {
+  function current(): CurrentStep | "idle" | "wait" {
     const workflow = runningWorkflow();
-    const step = workflow === null ? null : currentWorkflowStep(workflow.value);
-    if (workflow !== null && step !== null) {
-      const stepSite = siteOfStep(step);
-      // Continue without sleeping, because clients are refused between the drain and the handover.
-      if (shouldRunStep(workflow, step)) {
-        if (await runStep(workflow, step, resumeWorkflow(workflow.value))) continue;
-      } else if (stepSite !== null && stepSite !== site && (await isAgentDown(stepSite))) {
-        if (await runStep(workflow, step, await orphanedStepAction(workflow, stepSite, step))) continue;
-      }
-    }
-    await (workflow === null ? coalescedSleep(clock, IDLE_POLL_MS, signal) : clock.sleep(POLL_MS, signal));
+    if (workflow === null) return "idle";
+    const step = currentWorkflowStep(workflow.value);
+    const stepSite = step && (shouldRunStep(workflow, step) ? site : siteOfStep(step));
+    if (step === null || stepSite === null) return "wait";
+    return {
+      site: stepSite,
+      silenceKey: stepSite,
+      isAlive: () => context.isResponding(stepSite),
+      perform: () => runStep(workflow, step, resumeWorkflow(workflow.value)),
+      takeOver: async () => await runStep(workflow, step, await orphanedStepAction(workflow, stepSite, step)),
+    };
   }
+
+  await driveSteps(context, {
+    current,
+    pause: (isIdle) => (isIdle ? coalescedSleep(clock, IDLE_POLL_MS, signal) : clock.sleep(POLL_MS, signal)),
+    probeEveryMs: DOWN_PROBE_EVERY_MS,
+    silentMs: AGENT_DOWN_MS,
+    probeAgeMaxMs: AGENT_DOWN_MS,
+  });
 }

@@ -36,7 +36,7 @@ test("a reinitialise that has removed the old data ends after three failed clone
     },
   });
   assert.match(
-    JSON.stringify(await seed.perform(null, { id: "flow" } as WorkflowRecord)),
+    JSON.stringify(await seed.perform({ id: "flow" } as WorkflowRecord)),
     /"refused":"the clone failed 3 times.*TOOL_FAILED: no progress; retry/,
   );
 });
@@ -56,9 +56,6 @@ test("a reinitialise without data ends after a minute of a failover in which no 
       return holds(state);
     },
   } as unknown as Parameters<typeof reinitialiseStepPerformers>[0]);
-  assert.match(
-    JSON.stringify(await seed.perform(null, { id: "flow" } as WorkflowRecord)),
-    /no primary to clone/,
-  );
+  assert.match(JSON.stringify(await seed.perform({ id: "flow" } as WorkflowRecord)), /no primary to clone/);
   assert.equal(nowMs, 160_000);
 });

@@ -99,7 +99,6 @@ export function reinitialiseStepPerformers({
   }
   return {
     "extract-divergent": {
-      checkCompletion: () => "not done" as const,
       perform: async (): Promise<StepOutcome> => {
         const state = decisions.state();
         if (!(await member.hasData())) return proof("the site has no data");
@@ -113,9 +112,8 @@ export function reinitialiseStepPerformers({
       },
     },
     empty: {
-      checkCompletion: (_step: unknown, workflow: WorkflowRecord) =>
-        emptiedProof(workflow) ?? ("not done" as const),
-      perform: async (_step: unknown, workflow: WorkflowRecord): Promise<StepOutcome> => {
+      proofOfCompletion: emptiedProof,
+      perform: async (workflow: WorkflowRecord): Promise<StepOutcome> => {
         const reason = reinitialiseRefusal(decisions.state());
         if (reason !== null) return { refused: reason };
         if (actions.clonesBesideData)
@@ -130,9 +128,8 @@ export function reinitialiseStepPerformers({
       },
     },
     seed: {
-      checkCompletion: (_step: unknown, workflow: WorkflowRecord) =>
-        seededProof(workflow, decisions.state()) ?? ("not done" as const),
-      perform: (_step: unknown, workflow: WorkflowRecord) => until((state) => seed(workflow, state)),
+      proofOfCompletion: (workflow: WorkflowRecord) => seededProof(workflow, decisions.state()),
+      perform: (workflow: WorkflowRecord) => until((state) => seed(workflow, state)),
     },
   };
 }

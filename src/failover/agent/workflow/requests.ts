@@ -9,6 +9,7 @@ import {
   hasPromoted,
   hasReleased,
   isHandover,
+  siteOfStep,
   type WorkflowRequest,
   type WorkflowStep,
 } from "../../state-machine/workflows/steps.ts";
@@ -57,16 +58,15 @@ const REQUIRE_STANDBY: ReadonlySet<string> = new Set(["switchover", "failback", 
 
 /** The site that a step is waiting for. Steps that involve every site, or none, name none. */
 function stepSiteOf(step: WorkflowStep | null): Pick<WorkflowResponse, "stepSite"> {
-  if (step?.kind === "release") return { stepSite: step.from };
-  if (step?.kind === "swap-epoch") return { stepSite: step.coordinator };
-  return step !== null && "site" in step && step.site !== null ? { stepSite: step.site } : {};
+  const stepSite = step?.kind === "promote" ? step.site : step && siteOfStep(step);
+  return stepSite === null ? {} : { stepSite };
 }
 
 export const workflowResponseOf = (workflowRecord: WorkflowRecord): WorkflowResponse => ({
   id: workflowRecord.id,
   kind: workflowRecord.request.kind,
   step: currentWorkflowStep(workflowRecord)?.kind ?? null,
-  ...stepSiteOf(currentWorkflowStep(workflowRecord) ?? null),
+  ...stepSiteOf(currentWorkflowStep(workflowRecord)),
   proofs: [...workflowRecord.proofs],
   ended: workflowRecord.ended,
   endedBecause: workflowRecord.endedBecause,

@@ -1,5 +1,5 @@
-// Implements `checkCompletion` and `perform` for each kind of workflow step. `checkCompletion` is derived from the store and the local
-// member, so an agent that resumes a workflow reaches the same answer.
+// Implements each kind of workflow step. A proof of completion is derived from the store and the local member, so an agent
+// that resumes a workflow reaches the same answer.
 import { lostSitesCheck, type LostSitesContext } from "./lost-sites.ts";
 import { pollUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { sharesRegion } from "../../state-machine/regions.ts";
@@ -58,25 +58,18 @@ export interface StepContext extends LostSitesContext {
   readonly signal: AbortSignal;
 }
 
-export interface StepPerformer<K extends WorkflowStepKind> {
+export interface StepPerformer<Step = WorkflowStep> {
   /** The step only observes, so its start need not be recorded. */
   readonly isPassive?: true;
   /** For a step that only observes and takes long: returns why it cannot finish without an operator, or null if it can. */
-  stuckReason?(step: Extract<WorkflowStep, { kind: K }>): Promise<string | null>;
-  checkCompletion(
-    step: Extract<WorkflowStep, { kind: K }>,
-    workflow: WorkflowRecord,
-  ): StepProof | "not done" | "unknown";
-  perform(step: Extract<WorkflowStep, { kind: K }>, workflow: WorkflowRecord): Promise<StepOutcome>;
+  stuckReason?(step: Step): Promise<string | null>;
+  /** Returns null if the step is not done. A step without this method is always performed. */
+  proofOfCompletion?(workflow: WorkflowRecord, step: Step): StepProof | null;
+  perform(workflow: WorkflowRecord, step: Step): Promise<StepOutcome>;
 }
 
-/** Returns the site that performs a step. Null means the coordinator, or any site if the coordinator is silent. */
-export function siteOfStep(step: WorkflowStep): string | null {
-  if (step.kind === "release") return step.from;
-  if (step.kind === "swap-epoch") return step.coordinator;
-  if (step.kind === "promote") return null;
-  return "site" in step ? step.site : null;
-}
+type StepPerformers = { readonly [K in WorkflowStepKind]: StepPerformer<Extract<WorkflowStep, { kind: K }>> };
+type StepTools = StepContext & ReturnType<typeof stepTools>;
 
 const urgencyOf = ({ reason }: WorkflowRecord) => (reason === AGENT_STOPPING ? "unavoidable" : "optional");
 
@@ -87,11 +80,21 @@ const POLL_MS = 20;
 const CHECKPOINT_STALL_MS = 30_000;
 const HANDOVER_POLL_MS = 500;
 
-export function stepPerformers(context: StepContext): { readonly [K in WorkflowStepKind]: StepPerformer<K> } {
-  const { site, member, metadataFile, decisions, workflowStore, clock, signal } = context;
+export function stepPerformers(context: StepContext): StepPerformers {
+  const tools = { ...context, ...stepTools(context) };
+  return {
+    ...handoverSteps(tools),
+    ...promotionSteps(tools),
+    ...controlSteps(tools),
+    ...reinitialiseStepPerformers(tools),
+    restore: restoreStep(tools),
+    reattach: reattachStep(tools),
+  };
+}
+
+function stepTools({ site, decisions, clock, signal }: StepContext) {
   const proof = (what: string): StepProof => ({ what, by: site });
-  const epochRecordOf = (state: FailoverState) => state.view?.epoch?.value ?? null;
-  const notDone = "not done" as const;
+  const epochRecord = () => decisions.state().view?.epoch?.value;
 
   /** Polls until `condition` returns a result, or returns "unknown" after STEP_MAX_MS. */
   async function until(condition: (state: FailoverState) => StepOutcome | null): Promise<StepOutcome> {
@@ -104,14 +107,32 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     return outcome ?? "unknown";
   }
 
-  /** Waits for standbys that must restart first, so that clients do not wait for them afterwards. */
-  async function awaitSwitchoverReady(): Promise<string | null> {
-    return await pollUntil(
-      () => context.switchoverDelayReason(),
-      (obstacle) => obstacle === null,
-      { clock, intervalMs: HANDOVER_POLL_MS, timeoutMs: STEP_MAX_MS, signal },
-    );
+  /** Builds a performer for a step that the agents' state machines perform together, and that is only observed here. */
+  function passiveStep(describe: (workflow: WorkflowRecord) => string | null) {
+    const proofOfCompletion = (workflow: WorkflowRecord): StepProof | null => {
+      const description = describe(workflow);
+      return description === null ? null : proof(description);
+    };
+    const perform = (workflow: WorkflowRecord) => until(() => proofOfCompletion(workflow));
+    return { isPassive: true as const, proofOfCompletion, perform };
   }
+
+  /** Returns the epoch that has begun since the request, or null if none has. */
+  function newerEpoch({ id }: WorkflowRecord) {
+    const current = epochRecord();
+    return current !== undefined && current.epoch > epochOfWorkflowId(id) ? current : null;
+  }
+
+  const epochSwapStep = passiveStep((workflow) => {
+    const begun = newerEpoch(workflow);
+    return begun && `epoch ${begun.epoch} has begun`;
+  });
+  return { proof, epochRecord, until, passiveStep, newerEpoch, epochSwapStep };
+}
+
+/** The steps at the old primary. */
+function handoverSteps(tools: StepTools) {
+  const { member, decisions, clock, signal, proof, newerEpoch, epochSwapStep } = tools;
 
   /** A primary whose database hangs keeps holding the lease, and only stops renewing it. */
   function hasPrimaryFailed(): boolean {
@@ -124,125 +145,102 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
     );
   }
 
-  /** Builds a performer for a step that the agents' state machines perform together, and that is only observed here. */
-  const passiveStep = (describe: (workflow: WorkflowRecord, state: FailoverState) => string | null) => {
-    const proofOf = (workflow: WorkflowRecord, state: FailoverState): StepProof | null => {
-      const description = describe(workflow, state);
-      return description === null ? null : proof(description);
-    };
-    return {
-      isPassive: true as const,
-      checkCompletion: (_step: unknown, workflow: WorkflowRecord) =>
-        proofOf(workflow, decisions.state()) ?? notDone,
-      perform: (_step: unknown, workflow: WorkflowRecord) => until((state) => proofOf(workflow, state)),
-    };
-  };
-  const newerEpoch = (workflow: WorkflowRecord, state: FailoverState): number | null => {
-    const epoch = epochRecordOf(state)?.epoch ?? 0;
-    return epoch > epochOfWorkflowId(workflow.id) ? epoch : null;
-  };
-  const nothingToDo = (what: string) => ({
-    checkCompletion: () => notDone,
-    perform: async (): Promise<StepOutcome> => proof(what),
-  });
-  const epochSwapStep = passiveStep((workflow, state) => {
-    const epoch = newerEpoch(workflow, state);
-    return epoch === null ? null : `epoch ${epoch} has begun`;
-  });
-
-  const sealStep = passiveStep((workflow, state) => {
-    const epochRecord = epochRecordOf(state);
-    return newerEpoch(workflow, state) === null || epochRecord?.primary == null
-      ? null
-      : "enough sites have stopped replication and reported their final log position";
-  });
-  const failover = failoverStepPerformers(context);
-  const lostSitesReason = lostSitesCheck(context);
-
-  /** A failed restore ends the failover with its cause, which the operator has to fix. */
-  function restoreOutcome(
-    { id }: WorkflowRecord,
-    { member: memberReport }: FailoverState,
-  ): StepOutcome | null {
-    const result = context.actions.restoreResultOf(id);
-    if (result === null) {
-      context.actions.offer({ do: "restore", flow: id });
-      return null;
-    }
-    if ("failure" in result) {
-      const { code, what, where, next } = result.failure;
-      return { refused: `the restore on ${site} failed: ${code} ${what} (${where}); ${next}` };
-    }
-    const logEnd = memberReport.logHistory.at(-1)?.upTo;
-    return logEnd === undefined ? null : proof(`${result.what}; recovered up to log position ${logEnd}`);
+  function releaseProof(workflow: WorkflowRecord, { to }: { readonly to: string }): StepProof | null {
+    const begun = newerEpoch(workflow);
+    // An epoch waits for the previous lease only if that timed out instead of being handed over.
+    const isClean = begun?.after == null && member.handOver?.wasClean(epochOfWorkflowId(workflow.id));
+    const warning = member.handOver === undefined || isClean === true ? "" : UNCLEAN_HANDOVER;
+    if (begun !== null) return proof(`another epoch has begun${warning}`);
+    return decisions.state().view?.lease?.value.releasedTo === to
+      ? proof(`the lease was handed over to ${to}, and the old primary is fenced${warning}`)
+      : null;
   }
 
   return {
-    restore: {
-      checkCompletion: () => notDone,
-      perform: (_step, workflow) => until((state) => restoreOutcome(workflow, state)),
-    },
-    "judge-loss": {
-      checkCompletion: () => notDone,
-      perform: async (_step, workflow) => await failover.assess(workflow),
-    },
     checkpoint: {
-      checkCompletion: epochSwapStep.checkCompletion,
-      perform: async (_step, workflow) => {
-        const switchover = urgencyOf(workflow);
-        const refusal = await awaitSwitchoverReady();
+      proofOfCompletion: epochSwapStep.proofOfCompletion,
+      async perform(workflow) {
+        const polling = { clock, intervalMs: HANDOVER_POLL_MS, signal };
+        // Wait for standbys that must restart first, so that clients do not wait for them afterwards.
+        const refusal = await pollUntil(tools.switchoverDelayReason, (reason) => reason === null, {
+          ...polling,
+          timeoutMs: STEP_MAX_MS,
+        });
         if (refusal !== null) return { refused: refusal };
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
         const outcome = await runUntilObsolete(
           hasPrimaryFailed,
-          {
-            clock,
-            intervalMs: HANDOVER_POLL_MS,
-            signal: AbortSignal.any([signal, abortAfter(CHECKPOINT_MAX_MS)]),
-          },
-          (cancelSignal) => member.perform({ kind: "checkpoint", switchover }, cancelSignal),
+          { ...polling, signal: AbortSignal.any([signal, abortAfter(CHECKPOINT_MAX_MS)]) },
+          (cancelSignal) =>
+            member.perform({ kind: "checkpoint", switchover: urgencyOf(workflow) }, cancelSignal),
         );
         return outcome.kind === "done" ? proof(outcome.value.what) : { refused: outcome.failure.what };
       },
     },
     drain: {
-      checkCompletion: epochSwapStep.checkCompletion,
-      perform: (_step, workflow) => context.drain.begin(urgencyOf(workflow)),
+      proofOfCompletion: epochSwapStep.proofOfCompletion,
+      perform: (workflow) => tools.drain.begin(urgencyOf(workflow)),
     },
     release: {
-      checkCompletion: (step, workflow) => releaseProof(step, workflow, decisions.state()) ?? notDone,
-      perform: async (step, workflow) => {
+      proofOfCompletion: releaseProof,
+      async perform(workflow, step) {
         // This is the last point at which the switchover can be cancelled. Once the fence closes, the lease is
         // renewed only during a volume's handover, so waiting for the target then would let another site take over.
         const isHolding = () => decisions.state().holder.kind === "holding";
-        const refusal = isHolding() ? await context.catchUpRefusal(step.to) : null;
+        const refusal = isHolding() ? await tools.catchUpRefusal(step.to) : null;
         if (refusal !== null && isHolding()) return { refused: refusal };
         decisions.dispatch({ kind: "release", successor: step.to });
-        return await until((state) => releaseProof(step, workflow, state));
+        return await tools.until(() => releaseProof(workflow, step));
       },
     },
-    "shut-down": passiveStep((workflow, state) => {
-      const epoch = newerEpoch(workflow, state);
-      const isStillPrimary =
-        state.member.promotedEpoch !== null && state.member.promotedEpoch === epochOfWorkflowId(workflow.id);
-      return epoch === null || isStillPrimary ? null : "the old primary has been demoted";
+    "shut-down": tools.passiveStep((workflow) => {
+      const isStillPrimary = decisions.state().member.promotedEpoch === epochOfWorkflowId(workflow.id);
+      return newerEpoch(workflow) === null || isStillPrimary ? null : "the old primary has been demoted";
     }),
+  } satisfies Partial<StepPerformers>;
+}
+
+/** The steps that begin and open an epoch. */
+function promotionSteps(tools: StepTools) {
+  const { decisions, signal, proof, passiveStep, newerEpoch, epochSwapStep } = tools;
+  const failover = failoverStepPerformers(tools);
+  const lostSitesReason = lostSitesCheck(tools);
+  const sealStep = passiveStep((workflow) =>
+    newerEpoch(workflow)?.primary == null
+      ? null
+      : "enough sites have stopped replication and reported their final log position",
+  );
+  const openStep = passiveStep((workflow) => {
+    const begun = newerEpoch(workflow);
+    const synchronousSet = decisions.state().view?.opened?.value;
+    if (begun?.phase !== "opened" || synchronousSet === undefined) return null;
+    return `${synchronousSet.primary} is the primary of epoch ${begun.epoch}; synchronous standbys: ${synchronousSet.standbys.join(", ") || "none"}`;
+  });
+
+  async function unprotectedReason(): Promise<string | null> {
+    const primary = tools.epochRecord()?.primary ?? null;
+    if (primary === null) return null;
+    const reason = await tools.replicationObstacle(primary, decisions.state().settings.acknowledgements);
+    return reason === null
+      ? null
+      : `${primary} was promoted, but refuses clients until a synchronous standby replicates from it: ${reason}. Open that port, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`;
+  }
+
+  return {
+    "judge-loss": { perform: (workflow) => failover.assess(workflow) },
     "swap-epoch": {
-      checkCompletion: (step, workflow) =>
-        failover.needsOwnSwap(workflow) ? notDone : epochSwapStep.checkCompletion(step, workflow),
-      perform: async (step, workflow) =>
-        workflow.request.kind === "failover"
-          ? await failover.swap(workflow)
-          : await epochSwapStep.perform(step, workflow),
+      proofOfCompletion: (workflow) =>
+        failover.needsOwnSwap(workflow) ? null : epochSwapStep.proofOfCompletion(workflow),
+      perform: (workflow) =>
+        workflow.request.kind === "failover" ? failover.swap(workflow) : epochSwapStep.perform(workflow),
     },
     seal: {
-      checkCompletion: sealStep.checkCompletion,
-      perform: async (step, workflow) => {
-        const outcome = await sealStep.perform(step, workflow);
-        if (outcome === "unknown" && (await context.isAnySiteReplaying())) return outcome;
+      proofOfCompletion: sealStep.proofOfCompletion,
+      async perform(workflow) {
+        const outcome = await sealStep.perform(workflow);
+        if (outcome !== "unknown" || (await tools.isAnySiteReplaying()) || signal.aborted) return outcome;
         // The failover still continues if the seals arrive. End this workflow so that another can estimate the loss
         // from the remaining sites.
-        if (outcome !== "unknown" || signal.aborted) return outcome;
         const refusal =
           workflow.request.kind === "failover"
             ? `the sites on which the data loss estimate was based did not report their final log position within ${STEP_MAX_MS} ms. The failover completes by itself if they do. Fix what 'outlast status' shows for them; if they are lost, run the command again`
@@ -250,121 +248,104 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         return refusal === null ? outcome : { refused: refusal };
       },
     },
-    promote: passiveStep((workflow, state) => {
-      const epochRecord = epochRecordOf(state);
-      return newerEpoch(workflow, state) === null || epochRecord?.primary == null
+    promote: passiveStep((workflow) => {
+      const primary = newerEpoch(workflow)?.primary;
+      return primary == null
         ? null
-        : `${epochRecord.primary} was chosen for promotion${describeOtherTarget(workflow, epochRecord.primary)}`;
+        : `${primary} was chosen for promotion${describeOtherTarget(workflow, primary)}`;
     }),
-    protect: {
-      ...passiveStep((workflow, state) => describeOpenedEpoch(workflow, state)),
-      stuckReason: unprotectedReason,
+    protect: { ...openStep, stuckReason: unprotectedReason },
+    open: openStep,
+    "switch-route": {
+      perform: async () => proof("load balancers reroute clients based on their health checks"),
     },
-    open: passiveStep((workflow, state) => describeOpenedEpoch(workflow, state)),
-    "switch-route": nothingToDo("load balancers reroute clients based on their health checks"),
-    reattach: {
-      stuckReason: detachedReason,
-      ...passiveStep((workflow, state) => {
-        const epochRecord = epochRecordOf(state);
-        const { member: memberReport } = state;
-        if (epochRecord === null || epochRecord.phase !== "opened") return null;
-        if (epochRecord.primary === site) return `${site} is the primary`;
-        if (memberReport.followedEpoch !== epochRecord.epoch) return null;
-        // A failback waits until its target is a synchronous standby, which shows that it has caught up. If the plan
-        // makes it an asynchronous one, the primary waits for it before the handover.
-        const synchronousSet = state.view?.opened?.value;
-        const hasCaughtUp =
-          synchronousSet?.acknowledgements === 0 ||
-          synchronousSet?.standbys.includes(site) === true ||
-          sharesRegion(state.settings.regions, site, epochRecord.primary ?? "");
-        if (workflow.request.kind === "failback" && workflow.at === 0 && !hasCaughtUp) return null;
-        return `replicating from ${epochRecord.primary} in epoch ${epochRecord.epoch}${describeRejoin(metadataFile, epochRecord.epoch)}`;
-      }),
-    },
+  } satisfies Partial<StepPerformers>;
+}
+
+/** The steps that fence a site or pause automatic failover, and those that undo it. */
+function controlSteps(tools: StepTools) {
+  const { metadataFile, decisions, workflowStore, signal, proof } = tools;
+  return {
     "close-fence": {
-      checkCompletion: (_step, workflow) =>
+      proofOfCompletion: (workflow) =>
         metadataFile.current().fencedBecause === describeFencing(workflow)
           ? proof("the site is fenced")
-          : notDone,
-      perform: async (_step, workflow) => {
-        await context.setFenced(describeFencing(workflow));
+          : null,
+      async perform(workflow) {
+        await tools.setFenced(describeFencing(workflow));
         return proof("the site is fenced until you run 'outlast unfence'");
       },
     },
-    "show-epochs": {
-      checkCompletion: () => notDone,
-      perform: async () => proof(await context.describeEpochs()),
-    },
+    "show-epochs": { perform: async () => proof(await tools.describeEpochs()) },
     "allow-fence": {
-      checkCompletion: () =>
+      proofOfCompletion: () =>
         metadataFile.current().fencedBecause === null && decisions.state().distrustReason === null
           ? proof("the site is unfenced")
-          : notDone,
-      perform: async (_step, workflow) => {
-        const result = await context.unfence(workflow.reason);
+          : null,
+      async perform(workflow) {
+        const result = await tools.unfence(workflow.reason);
         return typeof result === "object" && "what" in result ? proof(result.what) : result;
       },
     },
     "set-paused": {
-      checkCompletion: ({ paused }) =>
+      proofOfCompletion: (_workflow, { paused }) =>
         (decisions.state().view?.control?.value.paused ?? false) === paused
           ? proof(paused ? "automatic failover is paused" : "automatic failover is not paused")
-          : notDone,
-      perform: async ({ paused }) => {
+          : null,
+      async perform(_workflow, { paused }) {
         const { view } = decisions.state();
-        if (view === null) return "unknown";
-        const isWritten = await workflowStore.pause(paused, view, signal);
+        const isWritten = view !== null && (await workflowStore.pause(paused, view, signal));
         return isWritten ? proof(paused ? "paused" : "resumed") : "unknown";
       },
     },
-    ...reinitialiseStepPerformers({ ...context, until, proof }),
+  } satisfies Partial<StepPerformers>;
+}
+
+/** A failed restore ends the failover with its cause, which the operator has to fix. */
+const restoreStep = ({ site, actions, proof, until }: StepTools): StepPerformers["restore"] => ({
+  perform: ({ id }) =>
+    until(({ member }) => {
+      const result = actions.restoreResultOf(id);
+      if (result === null) {
+        actions.offer({ do: "restore", flow: id });
+        return null;
+      }
+      if ("failure" in result) {
+        const { code, what, where, next } = result.failure;
+        return { refused: `the restore on ${site} failed: ${code} ${what} (${where}); ${next}` };
+      }
+      const logEnd = member.logHistory.at(-1)?.upTo;
+      return logEnd === undefined ? null : proof(`${result.what}; recovered up to log position ${logEnd}`);
+    }),
+});
+
+function reattachStep(tools: StepTools): StepPerformers["reattach"] {
+  const { site, metadataFile, decisions } = tools;
+  return {
+    ...tools.passiveStep((workflow) => {
+      const { view, member, settings } = decisions.state();
+      const epochRecord = view?.epoch?.value;
+      if (epochRecord?.phase !== "opened") return null;
+      if (epochRecord.primary === site) return `${site} is the primary`;
+      if (member.followedEpoch !== epochRecord.epoch) return null;
+      // A failback waits until its target is a synchronous standby, which shows that it has caught up. If the plan
+      // makes it an asynchronous one, the primary waits for it before the handover.
+      const synchronousSet = view?.opened?.value;
+      const hasCaughtUp =
+        synchronousSet?.acknowledgements === 0 ||
+        synchronousSet?.standbys.includes(site) === true ||
+        sharesRegion(settings.regions, site, epochRecord.primary ?? "");
+      if (workflow.request.kind === "failback" && workflow.at === 0 && !hasCaughtUp) return null;
+      return `replicating from ${epochRecord.primary} in epoch ${epochRecord.epoch}${describeRejoin(metadataFile, epochRecord.epoch)}`;
+    }),
+    async stuckReason({ site: standby }) {
+      const primary = tools.epochRecord()?.primary ?? null;
+      const reason = primary === null ? null : await tools.replicationObstacle(primary, standby);
+      return reason === null
+        ? null
+        : `${primary} is the primary, but ${standby} cannot replicate from it: ${reason}. Open that port, and ${standby} rejoins by itself`;
+    },
   };
-
-  async function unprotectedReason(): Promise<string | null> {
-    const primary = epochRecordOf(decisions.state())?.primary ?? null;
-    const { acknowledgements } = decisions.state().settings;
-    if (primary === null) return null;
-    const reason = await context.replicationObstacle(primary, acknowledgements);
-    return reason === null
-      ? null
-      : `${primary} was promoted, but refuses clients until a synchronous standby replicates from it: ${reason}. Open that port, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`;
-  }
-
-  async function detachedReason({ site: standby }: { readonly site: string }): Promise<string | null> {
-    const primary = epochRecordOf(decisions.state())?.primary ?? null;
-    const reason = primary === null ? null : await context.replicationObstacle(primary, standby);
-    return reason === null
-      ? null
-      : `${primary} is the primary, but ${standby} cannot replicate from it: ${reason}. Open that port, and ${standby} rejoins by itself`;
-  }
-
-  function releaseProof(
-    { to }: Extract<WorkflowStep, { kind: "release" }>,
-    workflow: WorkflowRecord,
-    state: FailoverState,
-  ): StepProof | null {
-    const hasNewerEpoch = newerEpoch(workflow, state) !== null;
-    // An epoch waits for the previous lease only if that timed out instead of being handed over.
-    const hasTimedOut = hasNewerEpoch && epochRecordOf(state)?.after != null;
-    const isClean = !hasTimedOut && member.handOver?.wasClean(epochOfWorkflowId(workflow.id));
-    const warning = member.handOver === undefined || isClean === true ? "" : UNCLEAN_HANDOVER;
-    if (hasNewerEpoch) return proof(`another epoch has begun${warning}`);
-    return state.view?.lease?.value.releasedTo === to
-      ? proof(`the lease was handed over to ${to}, and the old primary is fenced${warning}`)
-      : null;
-  }
-
-  function describeOpenedEpoch(workflow: WorkflowRecord, state: FailoverState): string | null {
-    const epochRecord = epochRecordOf(state);
-    const synchronousSet = state.view?.opened?.value;
-    if (
-      newerEpoch(workflow, state) === null ||
-      epochRecord?.phase !== "opened" ||
-      synchronousSet === undefined
-    )
-      return null;
-    return `${synchronousSet.primary} is the primary of epoch ${epochRecord.epoch}; synchronous standbys: ${synchronousSet.standbys.join(", ") || "none"}`;
-  }
 }
 
 /** Explains why the new primary is not the requested site: the most advanced site is always chosen. */

@@ -4,17 +4,13 @@
 import type { ControlRecord } from "../../../core/failover/epoch-records.ts";
 import { admitWorkflow, endedByFence, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import type { VersionedWorkflow, ClusterView } from "../../state-machine/cluster-view.ts";
-import type { StoreEntry } from "../../store/contract.ts";
-import { entriesToPrune } from "../store/history.ts";
+import { openRecordStore } from "../steps/record-store.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseWorkflowRecord } from "./record.ts";
 import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "../store/state-records.ts";
-import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { abortAfter } from "../../../platform/runtime/clock.ts";
 import { currentHost } from "../../host.ts";
 
 const CONTROL_KEY = `${STATE_PREFIX}control`;
-const TIMEOUT_MS = 2_000;
 const ALONGSIDE_TRIES = 5;
 
 /** An ID begins with the epoch of the request, which shows whether a new epoch has begun since. */
@@ -51,52 +47,29 @@ export interface WorkflowStore {
   writeAlongside(record: WorkflowRecord, signal: AbortSignal): Promise<boolean>;
 }
 
-/** The number of ended workflows that are kept. */
-const ENDED_WORKFLOWS_MAX = 128;
+const compareControl = (view: ClusterView) => ({ key: CONTROL_KEY, revision: view.control?.revision ?? 0 });
+const controlWrite = (view: ClusterView, change: Partial<ControlRecord>) => ({
+  key: CONTROL_KEY,
+  value: JSON.stringify({ ...(view.control?.value ?? { paused: false, workflow: null }), ...change }),
+});
 
 export function openWorkflowStore(
   storeClient: StoreClient,
   author: string,
   wall: () => string,
 ): WorkflowStore {
-  const withDeadline = (signal: AbortSignal) =>
-    AbortSignal.any([signal, abortAfter(linkTimeoutMs(TIMEOUT_MS, "storeRequest", storeClient))]);
-  const controlOf = (view: ClusterView): ControlRecord =>
-    view.control?.value ?? { paused: false, workflow: null };
-  const compareControl = (view: ClusterView) => ({ key: CONTROL_KEY, revision: view.control?.revision ?? 0 });
-
-  const workflowsIn = (entries: readonly StoreEntry[]): VersionedWorkflow[] =>
-    entries.flatMap(({ key, value, revision }) => {
-      const record =
-        key === RUNNING_WORKFLOW_KEY || key.startsWith(ENDED_WORKFLOWS_PREFIX)
-          ? parseWorkflowRecord(value)
-          : null;
-      return record === null ? [] : [{ value: record, revision }];
-    });
+  const records = openRecordStore(storeClient, author, {
+    pendingKeys: [RUNNING_WORKFLOW_KEY],
+    endedPrefix: ENDED_WORKFLOWS_PREFIX,
+    parse: parseWorkflowRecord,
+  });
 
   return {
-    async read(id, signal) {
-      const readOutcome = await storeClient.readKeys(
-        { keys: [RUNNING_WORKFLOW_KEY, ENDED_WORKFLOWS_PREFIX + id] },
-        withDeadline(signal),
-      );
-      if (readOutcome.kind !== "done") return null;
-      return workflowsIn(readOutcome.value.entries).find(({ value }) => value.id === id)?.value ?? null;
-    },
-    async all(signal) {
-      const readOutcome = await storeClient.readKeys(
-        { keys: [RUNNING_WORKFLOW_KEY], prefixes: [ENDED_WORKFLOWS_PREFIX] },
-        withDeadline(signal),
-      );
-      return readOutcome.kind === "done" ? workflowsIn(readOutcome.value.entries) : null;
-    },
+    read: records.find,
+    all: records.all,
     async begin(requested, view, signal) {
-      const readOutcome = await storeClient.readKeys(
-        { keys: [RUNNING_WORKFLOW_KEY], prefixes: [ENDED_WORKFLOWS_PREFIX] },
-        withDeadline(signal),
-      );
-      if (readOutcome.kind !== "done") return null;
-      const { entries } = readOutcome.value;
+      const entries = await records.read(signal);
+      if (entries === null) return null;
       const running = entries.find(({ key }) => key === RUNNING_WORKFLOW_KEY);
       const runningRecord = running === undefined ? null : parseWorkflowRecord(running.value);
       if (running !== undefined && runningRecord === null) return null; // written by a later version
@@ -105,90 +78,43 @@ export function openWorkflowStore(
         runningRecord && endedByFence(runningRecord, requested, phase === "named" ? primary : null);
       const admission = admitWorkflow(replaced ?? runningRecord, requested);
       if (admission !== "start") return admission === "join" ? runningRecord : null;
-      const control: ControlRecord = { ...controlOf(view), workflow: requested.id };
       const started: WorkflowRecord = { ...requested, askedAt: wall() };
-      const endedEntries = entries.filter(({ key }) => key.startsWith(ENDED_WORKFLOWS_PREFIX));
-      const swapOutcome = await storeClient.swap(
-        author,
-        currentHost().newId(),
-        {
-          compare: [
-            compareControl(view),
-            { key: RUNNING_WORKFLOW_KEY, revision: replaced === null ? 0 : (running?.revision ?? 0) },
-            ...(replaced === null
-              ? []
-              : [{ key: `${STATE_PREFIX}epoch`, revision: view.epoch?.revision ?? 0 }]),
-          ],
-          write: [
-            { key: CONTROL_KEY, value: JSON.stringify(control) },
-            { key: RUNNING_WORKFLOW_KEY, value: JSON.stringify(started) },
-            ...(replaced === null
-              ? []
-              : [
-                  {
-                    key: ENDED_WORKFLOWS_PREFIX + replaced.id,
-                    value: JSON.stringify({ ...replaced, endedAt: wall() }),
-                  },
-                ]),
-            ...entriesToPrune(endedEntries, ENDED_WORKFLOWS_MAX - 1).map(({ key }) => ({ key, value: null })),
-          ],
-        },
-        withDeadline(signal),
-      );
-      if (swapOutcome.kind === "unknown") return "unknown";
-      return swapOutcome.kind === "swapped" ? started : null;
+      const compare = [
+        compareControl(view),
+        { key: RUNNING_WORKFLOW_KEY, revision: replaced === null ? 0 : (running?.revision ?? 0) },
+        ...(replaced === null ? [] : [{ key: `${STATE_PREFIX}epoch`, revision: view.epoch?.revision ?? 0 }]),
+      ];
+      const write = [
+        controlWrite(view, { workflow: requested.id }),
+        { key: RUNNING_WORKFLOW_KEY, value: JSON.stringify(started) },
+        ...(replaced === null ? [] : [records.endedWrite({ ...replaced, endedAt: wall() })]),
+        ...records.pruningWrites(entries),
+      ];
+      const outcome = await records.swap({ compare, write }, signal);
+      if (outcome.kind === "unknown") return "unknown";
+      return outcome.kind === "swapped" ? started : null;
     },
-    async write(workflow, record, view, signal) {
+    async write({ revision }, record, view, signal) {
       const hasEnded = record.ended !== null;
       const next: WorkflowRecord = hasEnded ? { ...record, endedAt: wall() } : record;
-      const control: ControlRecord = { ...controlOf(view), workflow: null };
-      const text = JSON.stringify(next);
-      const swapOutcome = await storeClient.swap(
-        author,
-        currentHost().newId(),
-        {
-          compare: [
-            { key: RUNNING_WORKFLOW_KEY, revision: workflow.revision },
-            ...(hasEnded ? [compareControl(view)] : []),
-          ],
-          write: hasEnded
-            ? [
-                { key: RUNNING_WORKFLOW_KEY, value: null },
-                { key: ENDED_WORKFLOWS_PREFIX + next.id, value: text },
-                { key: CONTROL_KEY, value: JSON.stringify(control) },
-              ]
-            : [{ key: RUNNING_WORKFLOW_KEY, value: text }],
-        },
-        withDeadline(signal),
-      );
-      return swapOutcome.kind === "swapped" ? { value: next, revision: swapOutcome.revision } : null;
+      const compare = [{ key: RUNNING_WORKFLOW_KEY, revision }, ...(hasEnded ? [compareControl(view)] : [])];
+      const write = [
+        { key: RUNNING_WORKFLOW_KEY, value: hasEnded ? null : JSON.stringify(next) },
+        ...(hasEnded ? [records.endedWrite(next), controlWrite(view, { workflow: null })] : []),
+      ];
+      const outcome = await records.swap({ compare, write }, signal);
+      return outcome.kind === "swapped" ? { value: next, revision: outcome.revision } : null;
     },
     async writeAlongside(record, signal) {
-      const endStamp = record.ended === null ? {} : { endedAt: wall() };
-      const write = [
-        { key: ENDED_WORKFLOWS_PREFIX + record.id, value: JSON.stringify({ ...endStamp, ...record }) },
-      ];
+      const write = [records.endedWrite({ ...(record.ended !== null && { endedAt: wall() }), ...record })];
       // Concurrent swaps of one author can conflict. The refused one was certainly not applied, so it can be retried.
-      for (let tries = 0; tries < ALONGSIDE_TRIES && !signal.aborted; tries += 1) {
-        const swapOutcome = await storeClient.swap(
-          author,
-          currentHost().newId(),
-          { compare: [], write },
-          withDeadline(signal),
-        );
-        if (swapOutcome.kind === "swapped") return true;
-      }
+      for (let tries = 0; tries < ALONGSIDE_TRIES && !signal.aborted; tries += 1)
+        if ((await records.swap({ compare: [], write }, signal)).kind === "swapped") return true;
       return false;
     },
     async pause(paused, view, signal) {
-      const control: ControlRecord = { ...controlOf(view), paused };
-      const swapOutcome = await storeClient.swap(
-        author,
-        currentHost().newId(),
-        { compare: [compareControl(view)], write: [{ key: CONTROL_KEY, value: JSON.stringify(control) }] },
-        withDeadline(signal),
-      );
-      return swapOutcome.kind === "swapped";
+      const swap = { compare: [compareControl(view)], write: [controlWrite(view, { paused })] };
+      return (await records.swap(swap, signal)).kind === "swapped";
     },
   };
 }

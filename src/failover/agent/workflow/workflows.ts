@@ -4,9 +4,8 @@ import { orUnreadable } from "../../../platform/certificates/certificate-directo
 import { hasReachedTlsStage } from "../../../platform/certificates/tls-identity.ts";
 import { sharedAgentToken } from "../../../platform/certificates/join-token.ts";
 import { join } from "node:path";
-import type { Reading } from "../../../core/outcome.ts";
 import type { Objective, Plan } from "../../../core/plan/plan.ts";
-import type { Engine, EngineConfiguration, MemberObservation } from "../../../engines/contracts/engine.ts";
+import type { Engine } from "../../../engines/contracts/engine.ts";
 import { sharesRegion } from "../../state-machine/regions.ts";
 import { newWorkflow } from "../../state-machine/workflows/advance.ts";
 import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
@@ -16,13 +15,10 @@ import {
   promotionRefusal,
   type SwitchoverCandidate,
 } from "../../state-machine/workflows/switchover-target.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
-import type { Log } from "../../../platform/runtime/log.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
-import { startOperationRunner } from "../operations/operations.ts";
-import type { ProblemBoard } from "../readiness/problem-board.ts";
+import { type OperationRunnerOptions, startOperationRunner } from "../operations/operations.ts";
 import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
 import { switchoverObstacles, type WantedStandbys } from "./switchover-obstacles.ts";
@@ -36,12 +32,11 @@ import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 import { newWorkflowId, openWorkflowStore } from "./store.ts";
 import { waitForCatchUp } from "../lease/handover.ts";
 import { startLossMonitor } from "../lease/loss-monitor.ts";
-import type { MemberActions } from "../member/actions.ts";
+import type { StepContext } from "./step-performers.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
-import { type FailoverPlan, requireReplication } from "../loop/options.ts";
+import { requireReplication } from "../loop/options.ts";
 import type { FailoverHistoryRecorder } from "../store/history.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
-import type { StoreClient } from "../store/client.ts";
 import { startWorkflowTracker, type WorkflowTracker } from "./tracker.ts";
 import { startWorkflowRequests } from "./requests.ts";
 import { type LossReview, startLossReview } from "./review-loss.ts";
@@ -49,38 +44,20 @@ import { allowedLossMs, type LossAssessment } from "../../state-machine/data-los
 import { withLossReviews } from "../../state-machine/workflows/loss-review.ts";
 import { currentHost } from "../../host.ts";
 
-export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
+export interface WorkflowServicesOptions
+  extends Omit<OperationRunnerOptions, "workflows">,
+    Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
   readonly engine: Engine;
-  readonly site: string;
-  readonly plan: FailoverPlan;
   readonly fullPlan: Plan;
-  /** The agent's own directory. */
-  readonly dataDirectory: string;
-  /** Null if Outlast does not manage this engine's configuration. */
-  readonly configuration: EngineConfiguration | null;
-  readonly observed: () => Reading<MemberObservation>;
   /** Null unless this site is a standby. */
   readonly replayEstimate: () => ReplayEstimate | null;
-  readonly problems: ProblemBoard;
   readonly objectives: readonly Objective[];
   readonly member: DataMember;
   readonly metadataFile: AgentMetadataFile;
-  readonly actions: Pick<
-    MemberActions,
-    | "offer"
-    | "restoreResultOf"
-    | "reinitialiseResultOf"
-    | "clonesBesideData"
-    | "failedClones"
-    | "finalRefusalOf"
-    | "cloneProgress"
-  >;
+  readonly actions: StepContext["actions"];
   readonly decisions: DecisionLoop;
-  readonly storeClient: StoreClient;
   readonly author: string;
   readonly historyRecorder: Pick<FailoverHistoryRecorder, "read" | "recordReview">;
-  /** The engine does not support standbys. */
-  readonly withoutStandbys: boolean;
   readonly token: string;
   /** Restarts the agent from the store's state. */
   readonly restartRequested: () => void;
@@ -88,9 +65,6 @@ export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" 
   readonly switchoverDelayReason: () => Promise<string | null>;
   /** Closes the fence, whichever epoch is held. */
   readonly closeFence: () => void;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly signal: AbortSignal;
 }
 
 export interface WorkflowServices {

@@ -1,5 +1,5 @@
-// Defines each workflow as an ordered list of steps. Steps are plain data; performers in agent/ implement `isDone` and
-// `perform`. src/failover/state-machine/decide.ts makes the failover's own swaps, and the steps here show their progress to operators and let
+// Defines each workflow as an ordered list of steps. Steps are plain data; performers in agent/ check and
+// perform them. src/failover/state-machine/decide.ts makes the failover's own swaps, and the steps here show their progress to operators and let
 // another agent resume.
 export type WorkflowKind =
   | "failover"
@@ -116,6 +116,14 @@ const STEPS: Readonly<Record<WorkflowKind, (request: WorkflowRequest) => readonl
 
 export const workflowSteps = (request: WorkflowRequest): readonly WorkflowStep[] =>
   STEPS[request.kind](request);
+
+/** Returns the site that performs a step. Null means the coordinator, or any site if the coordinator is silent. */
+export function siteOfStep(step: WorkflowStep): string | null {
+  if (step.kind === "release") return step.from;
+  if (step.kind === "swap-epoch") return step.coordinator;
+  if (step.kind === "promote") return null;
+  return "site" in step ? step.site : null;
+}
 
 export const hasCompleted = (
   request: WorkflowRequest,
