@@ -10,6 +10,7 @@ import type { StoreSwap } from "../../../src/failover/store/contract.ts";
 import { withEtcdConnector } from "../../../src/platform/protocols/etcd/client.ts";
 import { withClock } from "../../../src/platform/runtime/clock.ts";
 import type { Log } from "../../../src/platform/runtime/log.ts";
+import { simulatedConfiguration } from "./fakes/configuration.ts";
 import { simulatedDatabaseEngine } from "./fakes/database-engine.ts";
 import { DATABASE_PORTS, databaseAt, runDatabaseServer } from "./fakes/database-server.ts";
 import { type KernelFence, newKernelFence } from "./fakes/fence.ts";
@@ -133,7 +134,10 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
     return startFailoverAgent({
       ...options,
       policy: {},
-      engine: simulatedDatabaseEngine(caller, (path, text) => site.machine.files.set(path, text)),
+      engine: {
+        ...simulatedDatabaseEngine(caller, (path, text) => site.machine.files.set(path, text)),
+        ...(scenario.hasOperation && { configuration: () => simulatedConfiguration(caller) }),
+      },
       installed: { ...installed, engine: "postgresql" },
       startFence: async ({ timings }) => site.fence.install(process, timings),
       frontendArgv: null,

@@ -12,11 +12,14 @@ import {
 import { declareSitesLost } from "../../../src/failover/client/declare-site-lost.ts";
 import { fetchFailoverHistory } from "../../../src/failover/client/history.ts";
 import { querySites } from "../../../src/failover/client/query-sites.ts";
+import { requestAndFollowOperation } from "../../../src/failover/client/run-operation.ts";
 import { requestAndFollowWorkflow } from "../../../src/failover/client/run-workflow.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { scopedClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { aggregateStatus } from "../../../src/strategies/status.ts";
 import { AGENT_TOKEN, type Cluster } from "./cluster.ts";
+import { settingsAt } from "./fakes/configuration.ts";
+import { databaseAt } from "./fakes/database-server.ts";
 import type { Oracle, Violate } from "./oracle.ts";
 
 export type Request = Omit<WorkflowRequestBody, "by" | "reason">;
@@ -24,6 +27,8 @@ export type Request = Omit<WorkflowRequestBody, "by" | "reason">;
 export interface Operator {
   /** Resolves to the exit code. */
   run(request: Request): Promise<number>;
+  /** `outlast restart --force` or `outlast config set`. A lasting fault may hold it up, so `running` omits it. */
+  operate(kind: "restart" | "config"): Promise<number>;
   /** `outlast failover --to SURVIVOR --lost LOST --allow-data-loss`. */
   declareLost(survivor: string, lost: readonly string[]): Promise<number>;
   status(): Promise<WorkloadStatus>;
@@ -37,6 +42,7 @@ export interface Operator {
 }
 
 const STATUS_TIMEOUT_MS = 3_000;
+const OPERATION = "operation";
 export const REFUSED = 4;
 
 export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate): Operator {
@@ -99,6 +105,29 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
     return exitCode;
   }
 
+  async function operate(kind: "restart" | "config"): Promise<number> {
+    const dataSites = cluster.sites.filter(({ isWitness }) => !isWitness);
+    const oldServers = dataSites.map(({ machine }) => databaseAt(machine));
+    const exitCode = await command(`${OPERATION} ${kind}`, false, undefined, (session) =>
+      requestAndFollowOperation(
+        session,
+        kind === "restart" ? { kind, force: true } : { kind, changes: { work_mem: "8MB" } },
+      ),
+    );
+    // A site that has lost its disk has lost the setting too, until its agent applies it again.
+    const unchanged = dataSites.filter(({ machine }, index) =>
+      kind === "restart"
+        ? oldServers[index] !== undefined && databaseAt(machine) === oldServers[index]
+        : databaseAt(machine) !== undefined && settingsAt(machine)["work_mem"] === undefined,
+    );
+    if (exitCode === 0 && unchanged.length > 0)
+      violate(
+        "untrue exit code",
+        `a ${kind} succeeded, but not at ${unchanged.map(({ name }) => name).join()}`,
+      );
+    return exitCode;
+  }
+
   /** Does what src/cli/commands/failover/failover.ts does once the operator has confirmed. */
   const declareLost: Operator["declareLost"] = (survivor, lost) =>
     command(`failover --to ${survivor} --lost ${lost.join()}`, true, survivor, async (session) => {
@@ -130,9 +159,10 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
 
   return {
     run,
+    operate,
     declareLost,
     requests,
-    running: () => [...running],
+    running: () => [...running].filter((label) => !label.startsWith(OPERATION)),
     status: () =>
       cluster.asOperator(async () => {
         const sinceMs = world.time.nowMs();

@@ -40,7 +40,7 @@ export interface Oracle {
   acceptLoss(): () => void;
   checkStatus(status: WorkloadStatus, sinceMs: number): void;
   checkHistory(items: readonly AgentHistoryEntry[]): void;
-  /** Whether the store has recorded that a workflow of this requester was carried out. */
+  /** Whether the store has recorded that a workflow or an operation of this requester was carried out. */
   wasCarriedOut(requester: string): boolean;
   /** Whether a workflow has ended that knew that the remaining sites might lack writes. */
   hasEstimatedLoss(): boolean;
@@ -168,6 +168,10 @@ export function newOracle(
     onConfirmed,
     onSwapped({ write }) {
       for (const { key, value } of write) {
+        if (value !== null && key.startsWith("operations/ended/")) {
+          const { by, ended } = JSON.parse(value) as { by: string; ended: string };
+          if (ended === "done") carriedOut.add(by);
+        }
         if (value === null || !key.startsWith("flows/")) continue;
         const { requestedBy, ended, proofs } = JSON.parse(value) as WorkflowRecord;
         hasEstimatedLoss ||= proofs.some(({ loss }) => loss?.complete === false);

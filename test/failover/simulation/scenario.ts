@@ -24,6 +24,8 @@ export interface Scenario {
   readonly distance: keyof typeof DISTANCES;
   readonly plan: Plan<FailoverStrategy>;
   readonly description: string;
+  /** The run includes a routine operation, and the database has settings to manage. */
+  readonly hasOperation: boolean;
   roundTripMs(a: string, b: string): number;
 }
 
@@ -50,7 +52,7 @@ function chooseStrategy(random: Random, layout: Scenario["layout"]): Record<stri
   };
 }
 
-export function chooseScenario(random: Random): Scenario {
+export function chooseScenario(random: Random, seed: number): Scenario {
   const layout = random.pick<Scenario["layout"]>([
     ...Array.from({ length: 5 }, () => "three sites" as const),
     "five sites",
@@ -104,5 +106,6 @@ export function chooseScenario(random: Random): Scenario {
   const parsed = parsePlan(JSON.stringify(document), "simulation.yaml");
   if ("errors" in parsed) throw new Error(`the simulated plan is invalid: ${JSON.stringify(parsed.errors)}`);
   const description = `${layout}, ${distance}, ${JSON.stringify(strategy)}`;
-  return { layout, distance, plan: parsed.plan as Plan<FailoverStrategy>, description, roundTripMs };
+  const plan = parsed.plan as Plan<FailoverStrategy>;
+  return { layout, distance, plan, description, hasOperation: seed % 10 === 0, roundTripMs };
 }

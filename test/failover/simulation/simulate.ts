@@ -9,6 +9,7 @@ import type { WorkloadStatus } from "../../../src/failover/status/workload-statu
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
 import { type Cluster, type Site, startCluster } from "./cluster.ts";
+import { settingsAt } from "./fakes/configuration.ts";
 import { databaseAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { storeServerAt } from "./fakes/store-server.ts";
@@ -38,6 +39,8 @@ const STATUS_POLL_MS = 1_000;
 const SERVES_WITHIN_MS = 60_000;
 const HEALTHY_WITHIN_MS = 90_000;
 const COMMAND_MAX_MS = 120_000;
+/** A restart tries its switchover three times, for a minute each. */
+const OPERATION_MAX_MS = 300_000;
 /** How long an operator watches an outage before acting. */
 const PATIENCE_MS = 8_000;
 const WRITE_GAP_MAX_MS = 1_500;
@@ -126,6 +129,29 @@ async function expectSwitchover(run: Run): Promise<void> {
   const standbys = cluster.sites.filter((site) => !site.isWitness && site !== oracle.openings.at(-1)?.site);
   const exitCode = await operator.run({ kind: "switchover", to: cluster.world.random.pick(standbys).name });
   if (exitCode !== 0) run.violate("switchover fails", `without a fault, it exited with ${exitCode}`);
+}
+
+/** Begins a routine operation. The result is called once the faults have ended, and waits for its end. */
+function beginOperation(run: Run): (isUndisturbed: boolean) => Promise<void> {
+  const { sites, world } = run.cluster;
+  let exitCode: number | null = null;
+  void run.operator
+    .operate(world.random.pick(["restart", "config"] as const))
+    .then((code) => (exitCode = code));
+  const hasEnded = () =>
+    exitCode !== null &&
+    sites.every(({ machine }) => !storeServerAt(machine)?.entries.has("operations/running"));
+  const sitesAgree = () =>
+    new Set(sites.flatMap(({ isWitness, machine }) => (isWitness ? [] : JSON.stringify(settingsAt(machine)))))
+      .size === 1;
+  return async (isUndisturbed) => {
+    if (!(await holdsWithin(run, OPERATION_MAX_MS, hasEnded)))
+      run.violate("command hangs", `an operation did not end within ${OPERATION_MAX_MS} ms`);
+    if (isUndisturbed && exitCode !== 0)
+      run.violate("operation fails", `without a fault, it exited with ${exitCode}`);
+    if (!(await holdsWithin(run, HEALTHY_WITHIN_MS, sitesAgree)))
+      run.violate("settings differ", "a change has reached only some of the sites");
+  };
 }
 
 const hasLostDisk = (faults: readonly InjectedFault[]): boolean =>
@@ -224,7 +250,9 @@ async function runPhases(run: Run, seed: number): Promise<void> {
   await expectService(run, "after the first start");
   await expectHealth(run, "after the first start");
   const style = seed % 2 === 0 ? "mix" : "incident";
+  const expectOperationToEnd = cluster.scenario.hasOperation ? beginOperation(run) : null;
   if (style === "mix" && random.below(8) === 0) {
+    await expectOperationToEnd?.(true);
     await expectSteadyState(run, 6_000);
     await expectSwitchover(run);
   } else {
@@ -235,6 +263,7 @@ async function runPhases(run: Run, seed: number): Promise<void> {
     for (const { heal } of faults) heal();
     trace("run", "all faults have ended");
     await recover(run, faults);
+    await expectOperationToEnd?.(false);
   }
   await expectService(run, "after the faults had ended");
   // A fault may have begun a failover that has not shown yet.
@@ -248,13 +277,13 @@ async function runPhases(run: Run, seed: number): Promise<void> {
   operator.checkRefusals();
 }
 
-export const scenarioOf = (seed: number): Scenario => chooseScenario(seededRandom(seed));
+export const scenarioOf = (seed: number): Scenario => chooseScenario(seededRandom(seed), seed);
 
 /** Runs must not overlap in one process, because an unhandled rejection is attributed to the current one. */
 export async function simulate(seed: number): Promise<SimulationResult> {
   const time = startVirtualTime();
   const random = seededRandom(seed);
-  const scenario = chooseScenario(random);
+  const scenario = chooseScenario(random, seed);
   const trace = [`seed ${seed}: ${scenario.description}`];
   const ended = Promise.withResolvers<SimulationResult["violation"]>();
   let onMilestone: ((site: string, message: string) => void) | null = null;
