@@ -124,7 +124,8 @@ export const isKnownShortened = (state: LocalState): boolean =>
 export function hasLostSeal(state: LocalState): boolean {
   const { site, member, view } = state;
   const epochRecord = view?.epoch?.value;
-  if (epochRecord?.phase !== "named" || member.role === "down") return false;
+  if (epochRecord?.phase !== "named") return false;
+  // The sealed epoch is in the agent's own file, so this also holds for a site whose disk is empty.
   if (member.sealedEpoch < epochRecord.epoch) return true;
   const seal = view?.seals[site]?.value;
   if (member.role !== "standby" || seal?.epoch !== epochRecord.epoch) return false;

@@ -43,6 +43,11 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seeds: [165],
     edits: [["failover/agent/workflow/lost-sites.ts", "broken.includes(primary)", "false"]],
   },
+  /** A coordinator that returned with an empty disk named itself by its old seal, and kept the lease for ever. */
+  "emptied-coordinator": {
+    seeds: [314],
+    edits: [["failover/state-machine/reverted.ts", '!== "named")', '!== "named" || member.role === "down")']],
+  },
   /** A switchover waited an hour for the checkpoint of a database that hung, and blocked the failover. */
   "hung-checkpoint": {
     seeds: [198],
@@ -60,7 +65,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** No failover promoted a site if the primary's disk was lost, and the others had only an earlier epoch. */
   "earlier-log": {
-    seeds: [508],
+    seeds: [807, 845],
     edits: [[FAILOVER_STEPS, "assessment.earlierLog?.site", "undefined"]],
   },
   /** Two agents took a slow step over from each other for ever (b7769385). */
