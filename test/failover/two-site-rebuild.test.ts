@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { StoreRebuildRequest } from "../../src/core/api/agent-workflows.ts";
-import {
-  forcedRecoveryHandler,
-  type ForcedRecoveryOptions,
-} from "../../src/failover/agent/forced-recovery/request.ts";
-import { storeCopyFile } from "../../src/failover/agent/store/local-copy.ts";
 import { serialiseStateWrites } from "../../src/failover/agent/store/state-records.ts";
-import { startTwoSiteStore, type TwoSiteStoreOptions } from "../../src/failover/agent/store/two-sites.ts";
+import { storeCopyFile } from "../../src/failover/agent/store-rebuild/local-copy.ts";
+import { trackPeerStores } from "../../src/failover/agent/store-rebuild/peer-stores.ts";
+import {
+  storeRebuildHandler,
+  type StoreRebuildOptions,
+} from "../../src/failover/agent/store-rebuild/request.ts";
 import { systemClock } from "../../src/platform/runtime/clock.ts";
 import { NET } from "../support/loopback.ts";
 import { siteResponse } from "./status/example-responses.ts";
@@ -34,26 +34,26 @@ async function rebuild(request: Partial<StoreRebuildRequest>, situation: Situati
   };
   await writeFile(storeCopyFile(directory.path), JSON.stringify(serialiseStateWrites({ opened })));
   const { status } = siteResponse("frankfurt", { logEpoch: 7, ...situation.recovery });
+  const paris = { name: "paris", address: `127.${NET}.53.9` };
   const options = {
     site: "frankfurt",
     workload: "shop",
     plan: {
-      voters: [{ name: "paris", address: `127.${NET}.53.9` }],
       whenReplicaLost: situation.whenReplicaLost ?? "block",
+      isSingleVoter: situation.isForced !== true,
     },
-    metadataFile: { current: () => ({}) },
-    storeMember: { status: () => ({ attached: false }) },
+    peerStores: trackPeerStores(null, [paris], null),
+    storeClient: {},
+    isTrusted: () => false,
     storeDirectory: directory.path,
     storeReadAtMs: () => systemClock.nowMs() - 9_000,
-    decisions: { state: () => ({ leaseSighting: null, view: null }) },
+    decisions: { state: () => ({ leaseSighting: null, view: null, settings: { candidateSites: [] } }) },
     ownStatus: () => status.kind === "known" && status.value,
     clock: systemClock,
     log: { warning: () => {} },
     signal: new AbortController().signal,
-  } as unknown as TwoSiteStoreOptions & ForcedRecoveryOptions;
-  const handle =
-    situation.isForced === true ? forcedRecoveryHandler(options) : startTwoSiteStore(options).rebuildStore;
-  const result = await handle({ lost: "paris", by: "ada", reason: "fire", ...request });
+  } as unknown as StoreRebuildOptions;
+  const result = await storeRebuildHandler(options)({ lost: "paris", by: "ada", reason: "fire", ...request });
   return {
     ...("refused" in result ? result : result.response),
     isChanged: (await readdir(directory.path)).length > 1,

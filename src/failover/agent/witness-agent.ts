@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { siteProblemJson } from "../../core/api/site-problem.ts";
 import { dataSites, type Plan } from "../../core/plan/plan.ts";
 import { factAgesMs, type FactAges, statusFacts, updateFactAges } from "./api/fact-ages.ts";
-import { startGenerationMonitor } from "./forced-recovery/monitor.ts";
-import { isStoreUp } from "./forced-recovery/refusal.ts";
+import { startGenerationMonitor } from "./store-rebuild/monitor.ts";
+import { isStoreUp } from "./store-rebuild/decision.ts";
 import { monitorLinks } from "./link-monitor.ts";
 import { startAgentServer } from "./api/server.ts";
 import { failoverHistory } from "../state-machine/workflows/history.ts";
@@ -74,6 +74,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       authors: [],
       retryMs: timings.retryMs,
       soleVoter: null,
+      twoSiteMetadata: null,
       forgetStore: async () => {},
     }),
   );

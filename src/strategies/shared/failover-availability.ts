@@ -56,7 +56,7 @@ export function failoverAvailability(
   /** Returns why a failover needs an operator, with the command, or null if it is automatic. */
   function operatorStep(hasAllCommits: boolean): readonly [AvailabilityLimit, string] | null {
     if (isSingleVoter) {
-      // The rebuilt store cannot show what the primary has committed alone (src/failover/agent/store/generations.ts).
+      // The rebuilt store cannot show what the primary has committed alone (src/failover/agent/store-rebuild/seed.ts).
       const lossFlag = hasAllCommits && whenReplicaLost !== "continue" ? "" : ACCEPT_LOSS;
       return ["single-voter", `outlast failover --to SITE --lost PRIMARY${lossFlag} --reason TEXT`];
     }

@@ -17,7 +17,7 @@ import {
 } from "../member/metadata.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startStoreAccess, type StoreAccess } from "../store/access.ts";
-import type { StoreReplacement } from "../store/replacement.ts";
+import type { StoreReplacement } from "../store-rebuild/replacement.ts";
 import type { DecisionLoop } from "./decision-loop.ts";
 import {
   sitePortsOf,
@@ -99,7 +99,7 @@ export async function acquireSiteResources(
       authors: Object.values(authors),
       retryMs: plan.timings.retryMs,
       soleVoter: plan.isSingleVoter ? (plan.candidates[0] ?? site) : null,
-      isOtherSiteLost: () => metadataFile.current().otherSiteLost,
+      twoSiteMetadata: plan.isSingleVoter ? metadataFile : null,
       forgetStore: (replacement) =>
         metadataFile.update((metadata) => metadataInNewStore(metadata, replacement)),
     }),

@@ -1,13 +1,19 @@
 // Starts the local store member and the clients for all members. If an operator has declared sites lost, the store is
-// replaced first (replacement.ts).
+// replaced first (../store-rebuild/replacement.ts).
 import type { Plan } from "../../../core/plan/plan.ts";
 import type { StoreFilter } from "../../fence/store-filter.ts";
-import { type PeerStores, trackPeerStores } from "../forced-recovery/peer-stores.ts";
-import { forcedRecoveryKey, generationOf, readForcedRecovery } from "../forced-recovery/record.ts";
+import { type PeerStores, trackPeerStores } from "../store-rebuild/peer-stores.ts";
+import { forcedRecoveryKey } from "../store-rebuild/generations.ts";
+import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { FailoverAgentOptions, FailoverPlan } from "../loop/options.ts";
 import { startStoreClient, type StoreClient } from "./client.ts";
 import { startStoreMember, type StoreMember, storeDirectory } from "./local-member.ts";
-import { seedStore, abandonStore, type StoreReplacement } from "./replacement.ts";
+import {
+  abandonStore,
+  readForcedRecovery,
+  seedStore,
+  type StoreReplacement,
+} from "../store-rebuild/replacement.ts";
 import { planDelay } from "../../../core/failover/link-timings.ts";
 
 export interface StoreAccessOptions
@@ -28,8 +34,8 @@ export interface StoreAccessOptions
   readonly retryMs: number;
   /** With two sites, the one that bootstraps the first store and has its only vote. Otherwise null. */
   readonly soleVoter: string | null;
-  /** With two sites, the other one was declared lost and has not joined this site's store yet. */
-  readonly isOtherSiteLost?: () => boolean;
+  /** null with more than two sites. */
+  readonly twoSiteMetadata: AgentMetadataFile | null;
   readonly forgetStore: (replacement: StoreReplacement) => Promise<void>;
 }
 
@@ -53,8 +59,7 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
     ),
   );
   const seedEntries = await abandonStore(directory, options.forgetStore, clock);
-  const recovery = await readForcedRecovery(directory);
-  const peerStores = trackPeerStores(recovery, peers);
+  const peerStores = trackPeerStores(await readForcedRecovery(directory), peers, options.twoSiteMetadata);
   const bootstrapSite = seedEntries === null ? soleVoter : site;
   const storeMember = stack.use(
     await startStoreMember({
@@ -68,24 +73,18 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
       ...(bootstrapSite === null ? { confirmedPeers: peerStores.confirmedPeers } : {}),
     }),
   );
-  // An etcd member serves any client, whichever store that belongs to. This site therefore asks no member that may belong
-  // to an older store, and its swaps fail in a newer one.
-  const generationGuards = {
-    mayUse: (memberIndex: number) =>
-      memberIndex === 0 || peerStores.mayUse(peers[memberIndex - 1]?.name ?? ""),
-    forbiddenKey: forcedRecoveryKey(generationOf(recovery) + 1),
-  };
-  const twoSiteGuards = {
-    isSingleVoter: true,
-    mayUse: (memberIndex: number) => memberIndex === 0 || options.isOtherSiteLost?.() !== true,
-  };
   const storeClient = stack.use(
     startStoreClient({
       memberClients: [self, ...peers].map(({ address }) => options.openStore(address)),
       authors,
       retryMs,
       ...planDelay(options.plan),
-      ...(soleVoter === null ? generationGuards : twoSiteGuards),
+      // An etcd member serves any client, whichever store that belongs to. This site therefore asks no member that may belong
+      // to an older store, and its swaps fail in one that a later forced recovery has created.
+      mayUse: (memberIndex) => memberIndex === 0 || peerStores.mayUse(peers[memberIndex - 1]?.name ?? ""),
+      ...(soleVoter === null
+        ? { forbiddenKey: forcedRecoveryKey(peerStores.own().generation + 1) }
+        : { isSingleVoter: true }),
       clock,
     }),
   );

@@ -10,7 +10,7 @@ import type {
   RejoinRecord,
 } from "../../state-machine/workflows/history-records.ts";
 import type { StoreEntry } from "../../store/contract.ts";
-import { FORCED_RECOVERIES_PREFIX } from "../forced-recovery/record.ts";
+import { FORCED_RECOVERIES_PREFIX } from "../store-rebuild/generations.ts";
 import type { StoreClient } from "./client.ts";
 import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";

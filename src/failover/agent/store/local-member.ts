@@ -48,7 +48,7 @@ export interface StoreMember extends ConsensusMember {
 }
 
 /** Whether a primary is serving and no workflow is running. */
-const isSteadyState = (view: ClusterView | null): boolean =>
+export const isSteadyState = (view: ClusterView | null): boolean =>
   view?.epoch?.value.phase === "opened" && view.control?.value.workflow == null;
 
 export const storeDirectory = (dataDirectory: string): string => join(dataDirectory, "store");

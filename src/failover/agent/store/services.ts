@@ -2,16 +2,17 @@
 // and disk space.
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
-import { type GenerationMonitor, startGenerationMonitor } from "../forced-recovery/monitor.ts";
-import { isStoreUp } from "../forced-recovery/refusal.ts";
-import { forcedRecoveryHandler } from "../forced-recovery/request.ts";
+import { isStoreUp } from "../store-rebuild/decision.ts";
+import { maintainStoreCopy, storeCopyFile } from "../store-rebuild/local-copy.ts";
+import { type GenerationMonitor, startGenerationMonitor } from "../store-rebuild/monitor.ts";
+import { type StoreRebuildHandler, storeRebuildHandler } from "../store-rebuild/request.ts";
+import { twoSiteOperatorAction } from "../store-rebuild/two-site-decision.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberBootstrap } from "../member/bootstrap.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { placeStoreLeader } from "./leader-placement.ts";
-import { maintainStoreCopy, storeCopyFile } from "./local-copy.ts";
 import { storeDirectory } from "./local-member.ts";
-import { startTwoSiteStore, type TwoSiteStore } from "./two-sites.ts";
+import { keepSoleVote } from "./sole-vote.ts";
 import { startStoreWatcher, type StoreWatcher } from "./watcher.ts";
 import { stallGraceMs } from "../../../core/failover/lease-timings.ts";
 import { PORTS, type Plan } from "../../../core/plan/plan.ts";
@@ -32,8 +33,9 @@ export interface StoreServicesOptions extends AgentContext {
 }
 
 export interface StoreServices extends StoreWatcher {
-  readonly operatorAction: TwoSiteStore["operatorAction"];
-  readonly rebuildStore: TwoSiteStore["rebuildStore"];
+  /** The operator decision that this site is waiting for, or null if there is none. */
+  operatorAction(): string | null;
+  readonly rebuildStore: StoreRebuildHandler;
   readonly receiveNotice: GenerationMonitor["receiveNotice"];
   run(): Promise<unknown>;
 }
@@ -46,7 +48,8 @@ const IDLE_READ_MS = 1_000;
 const URGENT_READ_MS = 60;
 
 export function startStoreServices(options: StoreServicesOptions): StoreServices {
-  const { plan, storeClient, storeMember, decisions, bootstrap, clock, log, signal } = options;
+  const { site, plan, storeClient, storeMember, peerStores, decisions, bootstrap, clock, log, signal } =
+    options;
   const { renewalMs } = plan.timings;
   const rebuildOptions = {
     ...options,
@@ -58,15 +61,13 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
       options.closeFence();
     },
   };
-  const twoSites = plan.isSingleVoter ? startTwoSiteStore(rebuildOptions) : null;
-  const generationMonitor = plan.isSingleVoter
-    ? null
-    : startGenerationMonitor({
-        ...rebuildOptions,
-        noticeIntervalMs: renewalMs,
-        isStoreUsable: () =>
-          decisions.state().distrustReason === null && isStoreUp(watcher.readAtMs(), clock.nowMs()),
-      });
+  const hasRecentRead = () => isStoreUp(watcher.readAtMs(), clock.nowMs());
+  const generationMonitor = startGenerationMonitor({
+    ...rebuildOptions,
+    noticeIntervalMs: renewalMs,
+    isStoreUsable: () => decisions.state().distrustReason === null && hasRecentRead(),
+  });
+  const isTrusted = () => generationMonitor.trust() === "trusted";
   const probeStall = stallProbe(options);
   const watcher = startStoreWatcher({
     storeClient,
@@ -79,7 +80,7 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
     log,
     highestRevision: bootstrap.highestRevision,
     onView: (view, minimumRevision) => {
-      if (twoSites?.isTrusted() === false) return;
+      if (!isTrusted()) return;
       const distrustReason = bootstrap.checkStore(view);
       if (distrustReason !== null) {
         if (decisions.state().distrustReason === null) options.closeFence();
@@ -89,7 +90,7 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
       probeStall();
     },
     onUpdate: (view) => {
-      if (twoSites?.isTrusted() !== false) decisions.dispatch({ kind: "watch-update", view });
+      if (isTrusted()) decisions.dispatch({ kind: "watch-update", view });
     },
   });
   const placeLeader = () =>
@@ -104,13 +105,18 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
   const trustedView = () => (decisions.state().distrustReason === null ? decisions.state().view : null);
   return {
     ...watcher,
-    operatorAction: () => twoSites?.operatorAction() ?? null,
-    rebuildStore: twoSites?.rebuildStore ?? forcedRecoveryHandler(rebuildOptions),
-    receiveNotice: (sender, address) => generationMonitor?.receiveNotice(sender, address) ?? false,
+    operatorAction() {
+      const other = peerStores.peers[0]?.name;
+      if (!plan.isSingleVoter || other === undefined) return null;
+      const isVoterSilent = peerStores.isSilent(other) && !hasRecentRead();
+      return twoSiteOperatorAction({ site, other }, generationMonitor.trust(), isVoterSilent);
+    },
+    rebuildStore: storeRebuildHandler({ ...rebuildOptions, isTrusted }),
+    receiveNotice: generationMonitor.receiveNotice,
     run: () =>
       Promise.all([
-        twoSites === null ? placeLeader() : twoSites.run(),
-        generationMonitor?.run(),
+        plan.isSingleVoter ? keepSoleVote(options) : placeLeader(),
+        generationMonitor.run(),
         maintainStoreCopy({
           ...options,
           file: storeCopyFile(rebuildOptions.storeDirectory),

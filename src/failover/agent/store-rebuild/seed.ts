@@ -1,54 +1,23 @@
-// Decides which of two stores is authoritative when only one site votes (ADR 7). An operator may rebuild the store at
-// the surviving site. Each rebuild is a new generation, and a site that finds a newer generation abandons its own
-// store.
+// Builds the initial keys of a rebuilt store from the local copy of the old one. Pure.
 import * as z from "zod";
-import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import type { Reading } from "../../../core/outcome.ts";
+import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
+import type { LeaseTimings, SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import { newLease } from "../../../core/failover/lease-timings.ts";
+import type { StateWrites } from "../../state-machine/cluster-view.ts";
 import { LOG_POSITIONS_KEY } from "../lease/log-publisher.ts";
 import { cancelIfPending } from "../operations/store.ts";
 import {
   ENDED_WORKFLOWS_PREFIX,
   parseClusterView,
   RUNNING_WORKFLOW_KEY,
+  serialiseStateWrites,
   STATE_PREFIX,
-} from "./state-records.ts";
+  STORE_FORMAT_ENTRY,
+} from "../store/state-records.ts";
+import { forcedRecoveryKey } from "./generations.ts";
 
-/** The store that a site uses. `id` is null if the site has never read one. */
-export interface StoreIdentity {
-  readonly id: string | null;
-  readonly generation: number;
-}
-
-export type StoreGenerationDecision =
-  | "trusted"
-  /** The other site does not respond, and may have rebuilt the store. */
-  | "unconfirmed"
-  | "older"
-  /** Operators have rebuilt the store at both sites. */
-  | "conflicting";
-
-/** `lost` means that an operator has declared the other site down. */
-export function decideStoreGeneration(
-  ownStore: StoreIdentity,
-  otherStore: Reading<StoreIdentity>,
-  isOtherSiteLost: boolean,
-): StoreGenerationDecision {
-  if (otherStore.kind === "unknown") return isOtherSiteLost ? "trusted" : "unconfirmed";
-  const { id, generation } = otherStore.value;
-  if (ownStore.id === null || id === null) return "trusted";
-  if (generation === ownStore.generation) return id === ownStore.id ? "trusted" : "conflicting";
-  return generation > ownStore.generation ? "older" : "trusted";
-}
-
-export interface StoreRebuild {
-  readonly generation: number;
-  readonly by: string;
-  readonly reason: string;
-  /** RFC 3339. */
-  readonly at: string;
-  /** The site that was declared down. */
-  readonly lost: string;
-}
+/** The record under GENERATION_KEY. `lost` names the sites that were declared down. */
+export type StoreRebuild = Pick<ForcedRecovery, "generation" | "by" | "reason" | "at"> & { lost: string };
 
 export const GENERATION_KEY = `${STATE_PREFIX}generation`;
 
@@ -139,4 +108,78 @@ export function seedEntriesFrom(
     .filter(({ key }) => !key.startsWith("cells/") && key !== LOG_POSITIONS_KEY && key !== GENERATION_KEY)
     .map(rewriteEntry);
   return [...keptEntries, { key: GENERATION_KEY, value: JSON.stringify(rebuild) }];
+}
+
+export const stateEntries = (writes: StateWrites): SeedEntry[] =>
+  serialiseStateWrites(writes).flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]));
+
+interface ForcedRecoverySeed {
+  readonly recovery: ForcedRecovery;
+  /** Empty if the site has no copy of the old store. */
+  readonly copiedEntries: readonly SeedEntry[];
+  readonly firstEpoch: number;
+  /** The last epoch in the survivor's log, or null if it will restore a backup in an ordinary failover. */
+  readonly logEpoch: number | null;
+  /** The plan has standbys, which commits must not wait for until some have joined. */
+  readonly hasStandbys: boolean;
+  readonly timings: LeaseTimings;
+}
+
+function initialState(seed: ForcedRecoverySeed): StateWrites {
+  const { recovery, firstEpoch, logEpoch, timings } = seed;
+  const lastSet = synchronousSetIn(seed.copiedEntries);
+  const { site, by, reason } = recovery;
+  const branch = logEpoch ?? lastSet?.epoch ?? 0;
+  const oldPrimary = lastSet?.epoch === branch ? lastSet.primary : (recovery.lost[0] ?? site);
+  const opened: SynchronousSet = {
+    epoch: branch,
+    primary: oldPrimary,
+    standbys: [],
+    acknowledgements: 0,
+    ...(seed.hasStandbys ? { degraded: true } : {}),
+  };
+  // No lease has to expire: this site's fence closes when its agent restarts, and no other survivor's is open.
+  const common = { coordinator: site, after: null };
+  return logEpoch === null
+    ? {
+        opened,
+        epoch: { ...common, epoch: firstEpoch, phase: "opened", primary: oldPrimary, acceptedLoss: null },
+        lease: newLease(firstEpoch, oldPrimary, timings),
+      }
+    : {
+        opened,
+        epoch: {
+          ...common,
+          epoch: firstEpoch,
+          phase: "sealing",
+          primary: null,
+          acceptedLoss: { by, reason },
+        },
+        lease: newLease(firstEpoch, site, timings),
+      };
+}
+
+/** The keys include the failover that promotes the survivor, so that the agent completes it however often it is interrupted. */
+export function forcedRecoveryEntries(seed: ForcedRecoverySeed): SeedEntry[] {
+  const { recovery, copiedEntries } = seed;
+  const keptEntries = seedEntriesFrom(
+    {
+      copiedEntries: copiedEntries.filter(({ key }) => !key.startsWith(`${STATE_PREFIX}seal/`)),
+      logEpoch: 0,
+      commitsWithoutStandby: false,
+    },
+    { ...recovery, lost: recovery.lost.join(", ") },
+  );
+  // A generation that this site has missed gets a key too, because agents of older generations are shut out by it (../store/access.ts).
+  const recoveryEntries = Array.from({ length: recovery.generation - 1 }, (_, index) => ({
+    key: forcedRecoveryKey(index + 2),
+    value: JSON.stringify(index + 2 === recovery.generation ? recovery : null),
+  }));
+  const entries = [
+    STORE_FORMAT_ENTRY,
+    ...recoveryEntries,
+    ...keptEntries,
+    ...stateEntries(initialState(seed)),
+  ];
+  return [...new Map(entries.map((entry) => [entry.key, entry])).values()];
 }

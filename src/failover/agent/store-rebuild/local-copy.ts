@@ -10,9 +10,8 @@ import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
-import type { SeedEntry } from "./generations.ts";
-import type { StoreClient } from "./client.ts";
-import { serialiseStateWrites } from "./state-records.ts";
+import { type SeedEntry, stateEntries } from "./seed.ts";
+import type { StoreClient } from "../store/client.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import { currentHost } from "../../host.ts";
 
@@ -45,11 +44,11 @@ export async function readStoreCopy(
   const entries = copySchema.parse(JSON.parse(text));
   if (latestView === null) return entries;
   const { lease, epoch, opened } = latestView;
-  const newerEntries = serialiseStateWrites({
+  const newerEntries = stateEntries({
     ...(lease === null ? {} : { lease: lease.value }),
     ...(epoch === null ? {} : { epoch: epoch.value }),
     ...(opened === null ? {} : { opened: opened.value }),
-  }).flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]));
+  });
   const keys = new Set(newerEntries.map(({ key }) => key));
   return [...entries.filter(({ key }) => !keys.has(key)), ...newerEntries];
 }

@@ -6,7 +6,7 @@ import {
   forcedRecoveryRefusal,
   isAlreadyForced,
   type SiteFacts,
-} from "./refusal.ts";
+} from "./majority-decision.ts";
 
 const DOWN = { data: "present", readAgeMs: 60_000 } as const;
 const site = (name: string, change: Partial<SiteFacts> = {}): SiteFacts => ({

@@ -3,14 +3,13 @@
 // it was interrupted.
 import { join } from "node:path";
 import * as z from "zod";
-import { forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
+import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import { abortAfter, type Clock } from "../../../platform/runtime/clock.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { type ConsensusStore, SWAP_KEYS_MAX } from "../../store/contract.ts";
-import { writeForcedRecovery } from "../forced-recovery/record.ts";
-import type { SeedEntry } from "./generations.ts";
-import { STATE_PREFIX } from "./state-records.ts";
+import type { SeedEntry } from "./seed.ts";
+import { STATE_PREFIX } from "../store/state-records.ts";
 import { currentHost } from "../../host.ts";
 
 /** `recovery` is absent with two sites. */
@@ -26,12 +25,19 @@ const replacementSchema = z.discriminatedUnion("kind", [
 export type StoreReplacement = z.infer<typeof replacementSchema>;
 
 const FILE = "next.json";
+const RECOVERY_FILE = "forced-recovery.json";
 const STOP_MS = 700;
 const SEED_TIMEOUT_MS = 30_000;
 const RETRY_MS = 100;
 
 export const writeStoreReplacement = (directory: string, replacement: StoreReplacement): Promise<void> =>
   currentHost().writeFileAtomic(join(directory, FILE), JSON.stringify(replacement), OWNER_ONLY);
+
+/** Returns the forced recovery that created this site's store, or null if there was none. */
+export async function readForcedRecovery(directory: string): Promise<ForcedRecovery | null> {
+  const text = await currentHost().readText(join(directory, RECOVERY_FILE));
+  return text === null ? null : forcedRecoverySchema.parse(JSON.parse(text));
+}
 
 /**
  * Stops the old store member and moves its data aside. Returns the new store's initial keys, or null if none is to be
@@ -55,7 +61,11 @@ export async function abandonStore(
     await currentHost().rename(join(directory, "member"), join(directory, asideName));
   await currentHost().removeTree(join(directory, "founding"));
   await forgetStore(replacement);
-  if (replacement.recovery !== undefined) await writeForcedRecovery(directory, replacement.recovery);
+  if (replacement.recovery !== undefined)
+    await currentHost().writeFileAtomic(
+      join(directory, RECOVERY_FILE),
+      `${JSON.stringify(replacement.recovery, null, 2)}\n`,
+    );
   if (replacement.kind === "found") return replacement.entries;
   await currentHost().removeTree(join(directory, FILE));
   return null;

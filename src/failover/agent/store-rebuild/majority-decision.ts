@@ -1,7 +1,14 @@
-// Decides whether a recovery may be forced at this site, and describes what it may lose. Pure.
+// Decides on a forced recovery, which rebuilds the consensus store after a majority of three or more sites is lost. The loss
+// has no upper bound, so the operator accepts it first, and the new store already holds the failover. Pure.
 import type { AgentStatus } from "../../../core/api/agent.ts";
+import type { ForcedRecovery, StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
+import { firstEpochOfGeneration } from "../../../core/failover/epoch-generations.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { storeRelation } from "./record.ts";
+import { LOG_POSITIONS_KEY, parseLogPositions } from "../lease/log-publisher.ts";
+import type { FailoverPlan } from "../loop/options.ts";
+import { describeLastContact, newerEpochRefusal, type RebuildDecision, STORE_DOWN_MS } from "./decision.ts";
+import { identityFromRecovery, storeRelation } from "./generations.ts";
+import { forcedRecoveryEntries, type SeedEntry, synchronousSetIn } from "./seed.ts";
 
 type RecoveryStatus = NonNullable<AgentStatus["recovery"]>;
 
@@ -26,17 +33,74 @@ export interface ForcedRecoveryInputs {
   readonly restoresBackup: boolean;
 }
 
-/** A store that has not been read for this long has no quorum. An election takes a fraction of it. */
-export const STORE_DOWN_MS = 3_000;
+export interface MajorityFacts
+  extends Pick<ForcedRecoveryInputs, "others" | "hasRival" | "promotionObstacle"> {
+  readonly plan: Pick<FailoverPlan, "self" | "voters" | "hasStandbys" | "timings">;
+  readonly status: AgentStatus;
+  /** Empty if the site has no usable copy of the old store. */
+  readonly copiedEntries: readonly SeedEntry[];
+  readonly at: string;
+}
 
-export const isStoreUp = (readAtMs: number | null, nowMs: number): boolean =>
-  readAtMs !== null && nowMs - readAtMs < STORE_DOWN_MS;
+export const siteFactsOf = ({ site, member, recovery }: AgentStatus): SiteFacts | "unreadable" =>
+  recovery === undefined ? "unreadable" : { ...recovery, site, hasData: member.data !== "empty" };
+
+function lastContactIn(entries: readonly SeedEntry[]): LastContact {
+  const synchronousSet = synchronousSetIn(entries);
+  const published = parseLogPositions(entries.find(({ key }) => key === LOG_POSITIONS_KEY)?.value);
+  const isCurrent = published !== null && published.epoch === synchronousSet?.epoch;
+  return { synchronousSet, primaryPosition: isCurrent ? (published.samples.at(-1)?.position ?? null) : null };
+}
+
+/** `begun` is the recovery that this agent has accepted and not yet restarted for. */
+export function decideForcedRecovery(
+  { by, reason, workload, ...request }: StoreRebuildRequest,
+  facts: MajorityFacts,
+  begun: ForcedRecovery | null,
+): RebuildDecision {
+  const { plan, status, copiedEntries, at } = facts;
+  const { site } = status;
+  const outdated = newerEpochRefusal(request.lastEpoch, status);
+  if (outdated !== null) return outdated;
+  const own = siteFactsOf(status);
+  if (own === "unreadable") throw new RangeError("a failover agent reported no recovery status");
+  const lastContact = lastContactIn(copiedEntries);
+  const lost = [...new Set([request.lost].flat())];
+  const restoresBackup = !plan.hasStandbys && lastContact.synchronousSet?.primary !== site;
+  const inputs = { ...facts, own, lost, restoresBackup };
+  const earlier = begun ?? (isAlreadyForced(inputs) ? own.store.forcedRecovery : null);
+  if (earlier != null) {
+    const what = `${earlier.by} has already forced this recovery, at ${earlier.at}`;
+    return { response: { generation: earlier.generation, what } };
+  }
+  const refusal = forcedRecoveryRefusal(inputs);
+  if (refusal !== null) return { refused: refusal };
+
+  const generation = identityFromRecovery(own.store.forcedRecovery).generation + 1;
+  const possibleLoss = describePossibleLoss(inputs, lastContact);
+  if (workload === undefined) return { response: { generation, what: possibleLoss } };
+  const recovery = { generation, site, lost, by, reason, at, possibleLoss };
+  const entries = forcedRecoveryEntries({
+    ...plan,
+    recovery,
+    copiedEntries,
+    firstEpoch: firstEpochOfGeneration(generation, plan.voters.indexOf(plan.self)),
+    logEpoch: restoresBackup ? null : (logEndOf(own)?.epoch ?? null),
+  });
+  return {
+    response: { generation, what: `rebuilding the consensus store as generation ${generation}` },
+    rebuild: { replacement: { kind: "found", generation, entries, recovery }, warning: possibleLoss },
+  };
+}
 
 const readsStore = ({ store }: SiteFacts): boolean =>
   store.readAgeMs !== null && store.readAgeMs < STORE_DOWN_MS;
 
 const relationTo = (own: SiteFacts, other: SiteFacts) =>
-  storeRelation(own.store.forcedRecovery ?? null, other.store.forcedRecovery ?? null);
+  storeRelation(
+    identityFromRecovery(own.store.forcedRecovery),
+    identityFromRecovery(other.store.forcedRecovery),
+  );
 
 /** Whether this site has already been recovered without these sites, so that only the result remains to be awaited. */
 export function isAlreadyForced({ own, others, lost, hasRival }: ForcedRecoveryInputs): boolean {
@@ -132,13 +196,13 @@ interface LogEnd {
 }
 
 /** Returns null unless the log's end is final, or moves only because the site itself writes. */
-export const logEndOf = ({ role, logEpoch: epoch, position }: SiteFacts): LogEnd | null =>
+const logEndOf = ({ role, logEpoch: epoch, position }: SiteFacts): LogEnd | null =>
   role === "down" || epoch === null || position === null ? null : { epoch, position };
 
 const describeLogEnd = (logEnd: LogEnd | null): string =>
   logEnd === null ? "none" : `log position ${logEnd.position} of epoch ${logEnd.epoch}`;
 
-export interface LastContact {
+interface LastContact {
   /** The synchronous set as this site last saw it, or null if it kept no copy of the store. */
   readonly synchronousSet: SynchronousSet | null;
   /** The primary's last published log position, or null if it is unknown. */
@@ -152,12 +216,10 @@ export function describePossibleLoss(
 ): string {
   const { site, store } = own;
   const ownLog = logEndOf(own);
-  const contact =
-    store.readAgeMs === null ? "before its agent started" : `${Math.round(store.readAgeMs / 1_000)} s ago`;
   const start = restoresBackup
     ? `${site} will continue from its replica or the newest backup`
     : `${site} will continue from ${describeLogEnd(ownLog)}`;
-  const sinceContact = `${site} lost contact ${contact}, and any write that ${lost.join(" or ")} has acknowledged since then is lost`;
+  const sinceContact = `${site} lost contact ${describeLastContact(store.readAgeMs)}, and any write that ${lost.join(" or ")} has acknowledged since then is lost`;
   if (synchronousSet === null)
     return `${start}; ${sinceContact}; earlier writes may be missing too; the history and the record of 'outlast config set' are lost, because ${site} has no copy of the consensus store`;
   const { primary, standbys, acknowledgements, bypassed, unprotected, epoch } = synchronousSet;

@@ -1,42 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Reading } from "../../../core/outcome.ts";
-import {
-  epochInEntries,
-  seedEntriesFrom,
-  type StoreRebuild,
-  GENERATION_KEY,
-  decideStoreGeneration,
-  type StoreIdentity,
-} from "./generations.ts";
-
-const known = (id: string | null, generation: number): Reading<StoreIdentity> => ({
-  kind: "known",
-  value: { id, generation },
-  atMs: 0,
-});
-const silent = { kind: "unknown", reason: "", sinceMs: 0 } as const;
-const own = { id: "a", generation: 1 };
-
-test("the most recently rebuilt store is authoritative", () => {
-  assert.equal(decideStoreGeneration(own, known("b", 2), false), "older");
-  assert.equal(decideStoreGeneration({ id: "b", generation: 2 }, known("a", 1), true), "trusted");
-  assert.equal(decideStoreGeneration(own, known("a", 1), false), "trusted");
-});
-
-test("two stores of the same generation are both distrusted", () => {
-  assert.equal(decideStoreGeneration({ id: "b", generation: 2 }, known("c", 2), true), "conflicting");
-});
-
-test("a silent site may have been promoted, so only an operator's declaration replaces its response", () => {
-  assert.equal(decideStoreGeneration(own, silent, false), "unconfirmed");
-  assert.equal(decideStoreGeneration(own, silent, true), "trusted");
-});
-
-test("a site that has never read a store has none to abandon", () => {
-  assert.equal(decideStoreGeneration({ id: null, generation: 1 }, known("b", 3), false), "trusted");
-  assert.equal(decideStoreGeneration(own, known(null, 1), false), "trusted");
-});
+import { epochInEntries, GENERATION_KEY, seedEntriesFrom, type StoreRebuild } from "./seed.ts";
 
 const rebuild: StoreRebuild = {
   generation: 2,
