@@ -4,6 +4,7 @@ import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import type { ProbeSocket } from "./sockets.ts";
 
 const PROBES = 10;
+/** Twice the longest supported round trip. A probe takes one. */
 const TIMEOUT_MS = 1_000;
 /** A size counts as too large only if this many probes are all lost. */
 const ATTEMPTS = 3;

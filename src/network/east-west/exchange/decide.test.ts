@@ -11,7 +11,7 @@ import { linkHealth } from "./diagnose.ts";
 import { firstIdentity, type SavedIdentity } from "./first-identity.ts";
 import { compareIdentities, nextStamp } from "./identity.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
-import { nextTickMs } from "./schedule.ts";
+import { CHALLENGE_INTERVAL_MS, nextTickMs } from "./schedule.ts";
 import {
   type ExchangeAction,
   type ExchangeEvent,
@@ -46,7 +46,13 @@ function simulation(seed: number) {
   const random = seededRandom(seed);
   const instances: Instance[] = [];
   const recorded: (() => void)[] = [];
-  const world = { ms: 0, loss: 0, keys: 0, inFlight: [] as { dueMs: number; deliver: () => void }[] };
+  const world = {
+    ms: 0,
+    loss: 0,
+    delayMs: 1,
+    keys: 0,
+    inFlight: [] as { dueMs: number; deliver: () => void }[],
+  };
   const now = (skewMs: number) => ({
     ms: world.ms,
     wallMs: 1.8e12 + world.ms + skewMs,
@@ -58,7 +64,7 @@ function simulation(seed: number) {
       .digest("base64");
   const passes = (from: Instance, to: Instance) => !from.isAway && !to.isAway && random.next() >= world.loss;
   const later = (deliver: () => void) =>
-    world.inFlight.push({ dueMs: world.ms + 1 + random.below(120), deliver });
+    world.inFlight.push({ dueMs: world.ms + world.delayMs + random.below(120), deliver });
   const newest = (name: string) => instances.findLast(({ state }) => state.self.name === name) as Instance;
   const at = ({ host, port }: { host: string; port: number }) =>
     host === "10.9.9.9"
@@ -216,6 +222,19 @@ test("after any mix of loss, replay, rotation, absence, empty volumes and clones
     }),
     { numRuns: 40 },
   );
+});
+
+test("a link with a round trip of 500 ms stays up, and is challenged only at the regular interval", () => {
+  const { world, start, run, assertSettled } = simulation(1);
+  world.delayMs = 250;
+  const [a] = [start("a"), start("b"), start("c")];
+  run(10_000);
+  const challengeTimes = new Set<number | undefined>();
+  for (const endMs = world.ms + 6 * CHALLENGE_INTERVAL_MS; world.ms < endMs; run(STEP_MS)) {
+    assertSettled();
+    challengeTimes.add(a.state.links.get("b")?.challengedAtMs);
+  }
+  assert.equal(challengeTimes.size, 7);
 });
 
 test("an empty volume replaces an incarnation whose clock was ahead", () => {

@@ -13,7 +13,7 @@ import { challenge, installPeer, markKeyChange, probe } from "./link-steps.ts";
 import { receive } from "./receive.ts";
 import {
   AWAY_MS,
-  CONTACT_MS,
+  contactMs,
   challengeDueMs,
   inspectDueMs,
   probeDueMs,
@@ -42,7 +42,8 @@ export function decideExchange(
 ): { readonly state: ExchangeState; readonly actions: readonly ExchangeAction[] } {
   if (previous.memberState !== "active") return { state: previous, actions: [] };
   const links = new Map([...previous.links].map(([name, link]) => [name, { ...link }]));
-  for (const link of links.values()) if (now.ms > link.echo.atMs + CONTACT_MS) link.stalledSinceMs = null;
+  for (const link of links.values())
+    if (now.ms > link.echo.atMs + contactMs(link)) link.stalledSinceMs = null;
   const step: Step = { state: { ...previous, links }, actions: [], now };
   apply(step, event);
   if (step.state.memberState === "active") runDueSteps(step, event);

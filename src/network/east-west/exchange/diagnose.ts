@@ -3,7 +3,7 @@ import type { TunnelLinkStatus, TunnelProblem } from "../../../core/api/tunnel.t
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { TUNNEL_STATUS_PORT } from "../member.ts";
-import { CHALLENGE_INTERVAL_MS, CONTACT_MS } from "./schedule.ts";
+import { CHALLENGE_INTERVAL_MS, contactMs } from "./schedule.ts";
 import type { ExchangeState, Link } from "./state.ts";
 
 /** A link is down after about three lost probes. */
@@ -34,7 +34,7 @@ export function linkHealth(state: ExchangeState, link: Link, mtu: number, nowMs:
   const roundTripMs = Math.round((link.probeAnswer.atMs - link.probeAnswer.sentMs) * 100) / 100;
   // The installed keys keep working, but the link would not survive a restart of either member. Anyone can provoke a
   // refusal, so it counts only once the authentic answers have stopped.
-  const isExchangeSilent = nowMs > link.echo.atMs + CHALLENGE_INTERVAL_MS + CONTACT_MS;
+  const isExchangeSilent = nowMs > link.echo.atMs + CHALLENGE_INTERVAL_MS + contactMs(link);
   if (isExchangeSilent && recentRefusal(link, nowMs) !== null)
     return { state: "degraded", roundTripMs, problem: problem(diagnoseDownLink(state, link, nowMs)) };
   const outdatedEndpoint = diagnoseEndpoint(link);

@@ -1,4 +1,7 @@
 // Computes when a link's next probe, challenge, lookup and handshake are due. The exchange keeps no timers of its own.
+// Waits for an answer follow the measured round trip, because a plan states no links to gateways and workstations. The fixed
+// intervals here, and the lifetimes of nonces and answers, are several times the longest supported round trip.
+import { linkTimeoutMs, NEAR_ROUND_TRIP_MS, ROUND_TRIP_MAX_MS } from "../../../core/failover/link-timings.ts";
 import { isHostName } from "../../../core/plan/site-address.ts";
 import type { ExchangeState, Link } from "./state.ts";
 
@@ -13,8 +16,6 @@ const RESOLVE_INTERVAL_MS = 2_000;
 const REFRESH_INTERVAL_MS = 60_000;
 const INSPECT_INTERVAL_MS = 5_000;
 const ROTATION_INSPECT_INTERVAL_MS = 1_000;
-/** A peer that has answered no challenge for this long is not stalled, but unreachable. */
-export const CONTACT_MS = 3 * RETRY_MS;
 
 export const ROTATION_TIMEOUT_MS = 20_000;
 export const ROTATION_RETRY_MS = 60_000;
@@ -23,8 +24,17 @@ export const AWAY_MS = 12_000;
 
 const elapsedMs = ({ sentMs, atMs }: Link["echo"]): number => (Number.isFinite(sentMs) ? atMs - sentMs : 0);
 
+/** If a challenge were repeated before its answer can arrive, the latest one would always be unanswered. */
+function retryMs({ echo }: Link): number {
+  const excessRoundTripMs = Math.max(0, Math.min(elapsedMs(echo), ROUND_TRIP_MAX_MS) - NEAR_ROUND_TRIP_MS);
+  return linkTimeoutMs(RETRY_MS, "message", { excessRoundTripMs });
+}
+
+/** A peer that has answered no challenge for this long is not stalled, but unreachable. */
+export const contactMs = (link: Link): number => 3 * retryMs(link);
+
 /** How long to wait for an answer before repeating a message. */
-const answerTimeoutMs = (link: Link): number => Math.min(100 + 2 * elapsedMs(link.echo), RETRY_MS);
+const answerTimeoutMs = (link: Link): number => Math.min(100 + 2 * elapsedMs(link.echo), retryMs(link));
 
 export const isChallengeUnanswered = (link: Link): boolean => link.echo.sentMs < link.challengedAtMs;
 
@@ -40,12 +50,13 @@ export function challengeDueMs(state: ExchangeState, link: Link): number {
   if (link.remoteEndpoint === null && link.resolvedEndpoints.length === 0) return NOT_DUE;
   if (!link.hasOurKey || link.remoteEndpoint === null || !link.dialled)
     return (
-      challengedAtMs + (challengedAtMs - link.keyChangedAtMs < EAGER_MS ? answerTimeoutMs(link) : RETRY_MS)
+      challengedAtMs +
+      (challengedAtMs - link.keyChangedAtMs < EAGER_MS ? answerTimeoutMs(link) : retryMs(link))
     );
-  if (isChallengeUnanswered(link) || state.rotatingSinceMs !== null) return challengedAtMs + RETRY_MS;
+  if (isChallengeUnanswered(link) || state.rotatingSinceMs !== null) return challengedAtMs + retryMs(link);
   const regularMs = challengedAtMs + CHALLENGE_INTERVAL_MS;
   if (silentSinceMs === null) return regularMs;
-  return Math.min(regularMs, Math.max(silentSinceMs + answerTimeoutMs(link), challengedAtMs + RETRY_MS));
+  return Math.min(regularMs, Math.max(silentSinceMs + answerTimeoutMs(link), challengedAtMs + retryMs(link)));
 }
 
 /** A host name is looked up often while the peer does not answer, and otherwise only so that its record is checked. */
@@ -53,9 +64,9 @@ export function resolveDueMs(link: Link): number {
   if (!isHostName(link.member.endpoint?.host ?? null) || link.resolvedAtMs === null) return NOT_DUE;
   const dueMs = link.resolvedAtMs + RESOLVE_INTERVAL_MS;
   if (link.remoteEndpoint === null) return dueMs;
-  const silentMs = link.echo.atMs + CHALLENGE_INTERVAL_MS + RETRY_MS;
+  const silentMs = link.echo.atMs + CHALLENGE_INTERVAL_MS + retryMs(link);
   if (!isChallengeUnanswered(link)) return link.resolvedAtMs + REFRESH_INTERVAL_MS;
-  return Math.max(dueMs, Math.min(silentMs, (link.silentSinceMs ?? NOT_DUE) + CONTACT_MS));
+  return Math.max(dueMs, Math.min(silentMs, (link.silentSinceMs ?? NOT_DUE) + contactMs(link)));
 }
 
 /**
