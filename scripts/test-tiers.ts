@@ -163,8 +163,8 @@ const IN_PAIRS = within(
   ...within("engines/", "postgresql/backup/slow/", "mariadb/backup/slow/"),
   // Not the upgrade: earlier releases refuse a switchover if another test's writes delay their drain by 3 s.
   ...within("released/slow/", "agents", "upgrade-members"),
-  // Not the routing policies, whose front-ends count as down if another test stalls them.
-  ...within("network/slow/", "connect", "haproxy", "ipv6", "measured-latency"),
+  // Not the routing policies or measured latency, whose front-ends count as down if another test stalls them.
+  ...within("network/slow/", "connect", "haproxy", "ipv6"),
   ...within(
     "deploy/systemd/slow/",
     "upgrade-debian",

@@ -49,11 +49,7 @@ describe("two data sites and a witness", () => {
 
   test("the witness fails: clients are unaffected", () => {
     assert.deepEqual([report.witnessLost.primary, report.witnessLost.epoch], [report.primary, report.epoch]);
-    // A busy machine may delay a write briefly, but for less time than a failover takes on it.
-    assert.ok(
-      report.witnessLost.gapMs < report.primaryLost.recoveryMs,
-      `${report.witnessLost.gapMs} ms without a write, ${report.primaryLost.recoveryMs} ms for a takeover`,
-    );
+    assert.ok(report.witnessLost.gapMs < 800, `${report.witnessLost.gapMs} ms without a write`);
   });
 
   test("the primary's site fails: the other site takes over with the witness's vote, and continues alone", () => {

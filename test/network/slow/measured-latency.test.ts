@@ -23,8 +23,8 @@ test("a region whose link becomes slow moves to the next site, and returns witho
       // London is 12 ms from Paris's clients, and Frankfurt 32 ms, so that the next site is unambiguous.
       "links.0.roundTrip": "30ms",
       "balancer.measuredLatency": { hold: `${HOLD_MS}ms` },
-      // The slow link takes 100 ms, and must not fail the health checks on a busy machine.
-      "balancer.health": { interval: "250ms", timeout: "240ms", fall: 4 },
+      // The slow link takes 100 ms, and a health check needs two round trips.
+      "balancer.health": { interval: "250ms", timeout: "240ms" },
     }),
   );
   const load = "--site paris --rate 10 --before 4 --hold 10 --after 12 --seed 7 -o json".split(" ");
@@ -33,8 +33,7 @@ test("a region whose link becomes slow moves to the next site, and returns witho
   const { code, stdout, stderr } = await runCommand(argv, { timeoutMs: 240_000 });
   assert.notEqual(stdout, "", stderr.slice(-2_000));
   const { status } = (JSON.parse(stdout) as DrillResultList).items[0] ?? assert.fail("no result");
-  // Exit code 5 (inconclusive) comes from a busy machine.
-  assert.ok(code === 0 || code === 5, `exit ${code}: ${status.reasons.join("; ")}`);
+  assert.equal(code, 0, `exit ${code}: ${status.reasons.join("; ")}`);
   assert.equal(status.lostAcknowledgedWrites, 0);
 
   const markedMs = (kind: string): number =>

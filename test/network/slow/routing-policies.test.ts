@@ -91,11 +91,7 @@ test("a site that responds slowly loses its DNS clients, and gets them back", as
 });
 
 test("a gradual return stops while the site reports errors, and then completes", async () => {
-  // If the other sites miss their probes, the return ends at once, because no site is left to relieve this one.
-  await using world = await startWorld({
-    timing: { intervalMs: 800, timeoutMs: 790, fall: 3, rise: 1 },
-    gradualReturn: { durationMs: 8_000, errorToleranceRatio: 0.05 },
-  });
+  await using world = await startWorld({ gradualReturn: { durationMs: 4_000, errorToleranceRatio: 0.05 } });
   await world.routedTo("paris");
   world.paris.status = 500;
   await world.routedTo("frankfurt");

@@ -65,11 +65,7 @@ export async function runLoseSiteDrill(
     clients: status.clients,
     events: status.events,
   });
-  // Late instruments cannot put an RTO objective of five minutes in doubt, but another test can slow the emulated links.
-  const hasOnlySlowLinks =
-    status.objectives.every(({ met }) => met === true) &&
-    status.reasons.some((reason) => reason.startsWith("the median round trip of link"));
-  assert.ok(code === 0 || hasOnlySlowLinks, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
+  assert.equal(code, 0, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
   assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);
   assert.equal(status.lostAcknowledgedWrites, 0);
   for (const { model, verdict, reason } of status.verdicts)

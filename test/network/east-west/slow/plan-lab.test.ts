@@ -79,11 +79,10 @@ let firstTerm: unknown;
 
 before(async () => {
   const plan = join(directory, "plan.yaml");
-  // A busy machine must not cause a failover.
-  const text = readFileSync("examples/east-west.yaml", "utf8")
-    .replace("tunnel: wireguard", "tunnel: wireguard\n    mtu: 1420")
-    .replace("mode: synchronous", "mode: synchronous\n    tolerance: 5s")
-    .replace("rto: 5s", "rto: 5m");
+  const text = readFileSync("examples/east-west.yaml", "utf8").replace(
+    "tunnel: wireguard",
+    "tunnel: wireguard\n    mtu: 1420",
+  );
   writeFileSync(plan, text);
   const { code, stderr } = await outlast("lab", "up", "-f", plan, "--lab", LAB);
   assert.equal(code, 0, stderr);

@@ -9,8 +9,6 @@ test("a standby's site fails: the primary keeps serving, nothing is lost, and re
     site: "london",
     holdSeconds: 3,
     timeoutMs: 240_000,
-    // The lab can stall a small machine for longer than the example tolerates, which rightly moves the primary.
-    edits: { "strategy.tolerance": "3s", "balancer.health.fall": 8 },
   });
   assert.ok((status.timeToFullRedundancyMs ?? 0) > 3_000, "it was lost for that long");
   const behind = status.events.flatMap((event) => (event.event === "replicas-changed" ? [event.behind] : []));
