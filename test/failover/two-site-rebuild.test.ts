@@ -40,6 +40,7 @@ async function rebuild(request: Partial<StoreRebuildRequest>, situation: Situati
     workload: "shop",
     plan: {
       whenReplicaLost: situation.whenReplicaLost ?? "block",
+      hasStandbys: true,
       isSingleVoter: situation.isForced !== true,
     },
     peerStores: trackPeerStores(null, [paris], null),
@@ -76,7 +77,7 @@ test("the store is not rebuilt once the site knows of a later epoch than the req
 });
 
 test("an epoch that only the copy of the store shows is returned, and prevents nothing", async () => {
-  const recovery = { primaryship: null, logEpoch: 6 };
+  const recovery = { primaryship: null, logEpoch: null };
   assert.partialDeepStrictEqual(await rebuild({ lastEpoch: 6 }, { recovery }), {
     isChanged: true,
     lastEpoch: 7,
@@ -85,6 +86,11 @@ test("an epoch that only the copy of the store shows is returned, and prevents n
 
 test("a request without allowDataLoss leaves the data loss to the failover", async () => {
   assert.partialDeepStrictEqual(await rebuild({}, { whenReplicaLost: "continue" }), { isChanged: true });
+});
+
+test("the store is not rebuilt for a log of an earlier epoch, which no failover would promote", async () => {
+  for (const request of [{ lost: ["paris"] }, { allowDataLoss: false }, { allowDataLoss: true }])
+    assert.partialDeepStrictEqual(await rebuild(request, { recovery: { logEpoch: 6 } }), REFUSED);
 });
 
 const AT_LAST_PRIMARY: Situation = { whenReplicaLost: "continue", opened: { primary: "frankfurt" } };
@@ -114,7 +120,6 @@ const CASES: Record<string, readonly [Situation, RegExp]> = {
   "an asynchronous standby": [{ opened: { acknowledgements: 0 } }, /^unknown/],
   "commits that bypassed the standby": [{ opened: { bypassed: true } }, /^unknown/],
   "an incomplete log": [{ recovery: { logIncomplete: true } }, /^unknown/],
-  "a log of an earlier epoch": [{ recovery: { logEpoch: 6 } }, /^unknown/],
   "a database that is down": [{ recovery: { role: "down", logEpoch: null } }, /^unknown: .*not running/],
 };
 

@@ -58,8 +58,8 @@ export interface EpochRecord {
   readonly after: { readonly leaseRevision: number; readonly waitMs: number } | null;
   /**
    * The data loss that a named operator accepted or that the plan allows, or null if none is accepted. `upTo` is the
-   * log position that the estimate assumed; a shorter log is not promoted. `backupAt` is a site whose data is from an
-   * earlier epoch, such as a restored backup; that site is promoted unless a sealed log has the recorded branch.
+   * log position that the estimate assumed; a shorter log is not promoted. `backupAt` is the site at which a backup
+   * from an earlier epoch was restored; that site is promoted unless a sealed log has the recorded branch.
    */
   readonly acceptedLoss: {
     readonly by: string;

@@ -37,6 +37,8 @@ export interface Operator {
   readonly requests: readonly Request[];
   /** The commands that have not returned. */
   running(): readonly string[];
+  /** The message of the last command that failed. */
+  lastError(): string;
   /** A refused command may take effect later, so this is checked last. */
   checkRefusals(): void;
 }
@@ -52,6 +54,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
   const running = new Set<string>();
   const refused = new Map<string, string>();
   let commandCount = 0;
+  let lastError = "";
 
   async function command(
     description: string,
@@ -81,6 +84,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
     } catch (cause) {
       if (!(cause instanceof OutlastError)) throw cause;
       world.trace(by, `exits with ${cause.exitCode}: ${cause.message}`);
+      lastError = cause.message;
       if (cause.exitCode === REFUSED) refused.set(by, label);
       return cause.exitCode;
     } finally {
@@ -162,6 +166,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
     operate,
     declareLost,
     requests,
+    lastError: () => lastError,
     running: () => [...running].filter((label) => !label.startsWith(OPERATION)),
     status: () =>
       cluster.asOperator(async () => {

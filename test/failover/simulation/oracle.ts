@@ -44,6 +44,8 @@ export interface Oracle {
   wasCarriedOut(requester: string): boolean;
   /** Whether a workflow has ended that knew that the remaining sites might lack writes. */
   hasEstimatedLoss(): boolean;
+  /** Whether no disk has any log of the last epoch that the store has opened. */
+  isEpochLost(): boolean;
   checkFinalData(): void;
 }
 
@@ -62,6 +64,7 @@ export function newOracle(
   const storeIds: string[] = [];
   const carriedOut = new Set<string>();
   let hasEstimatedLoss = false;
+  let openedEpoch = 0;
   let acknowledged: AcknowledgedWrite[] = [];
   let acceptances: { hasEnded: boolean }[] = [];
   let [acknowledgedAtMs, acknowledgedCount, acknowledgedEpoch, lastGeneration] = [
@@ -168,6 +171,8 @@ export function newOracle(
     onConfirmed,
     onSwapped({ write }) {
       for (const { key, value } of write) {
+        if (value !== null && key === "state/opened")
+          openedEpoch = (JSON.parse(value) as { epoch: number }).epoch;
         if (value !== null && key.startsWith("operations/ended/")) {
           const { by, ended } = JSON.parse(value) as { by: string; ended: string };
           if (ended === "done") carriedOut.add(by);
@@ -190,6 +195,11 @@ export function newOracle(
     checkHistory,
     wasCarriedOut: (requester) => carriedOut.has(requester),
     hasEstimatedLoss: () => hasEstimatedLoss,
+    isEpochLost: () =>
+      sitesOf().every(({ machine }) => {
+        const lastRecord = databaseFilesAt(machine, MEMBER_DIRECTORY)?.log.at(-1);
+        return (lastRecord?.epochs.at(-1)?.epoch ?? 0) < openedEpoch;
+      }),
     checkFinalData() {
       const settledMs = time.nowMs() - RPO_MS;
       for (const site of sitesOf()) {

@@ -63,10 +63,10 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     seeds: [554],
     edits: [["failover/agent/workflow/requests.ts", "const running = isCurrent", "const running = true"]],
   },
-  /** No failover promoted a site if the primary's disk was lost, and the others had only an earlier epoch. */
+  /** A failover began although no site had a log of the last epoch, and promoted none. */
   "earlier-log": {
-    seeds: [807, 845],
-    edits: [[FAILOVER_STEPS, "assessment.earlierLog?.site", "undefined"]],
+    seeds: [508],
+    edits: [[FAILOVER_STEPS, "assessment.lacksEpoch === true", "false"]],
   },
   /** Two agents took a slow step over from each other for ever (b7769385). */
   "discarded-step": {

@@ -13,7 +13,7 @@ import { settingsAt } from "./fakes/configuration.ts";
 import { databaseAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { storeServerAt } from "./fakes/store-server.ts";
-import { SITE_FAULTS } from "./faults.ts";
+import { FAULTS, SITE_FAULTS } from "./faults.ts";
 import { type InjectedFault, injectFaults, type Injection, type NemesisOptions } from "./nemesis.ts";
 import { newOperator, REFUSED } from "./operator.ts";
 import { newOracle, type Violate } from "./oracle.ts";
@@ -43,6 +43,10 @@ const COMMAND_MAX_MS = 120_000;
 const OPERATION_MAX_MS = 300_000;
 /** How long an operator watches an outage before acting. */
 const PATIENCE_MS = 8_000;
+/** An accepted loss first waits 10 s for the logs of silent standbys. */
+const REFUSAL_MAX_MS = 20_000;
+/** Random faults rarely destroy an epoch, so this seed, whose primary may commit alone, does it on purpose. */
+const LOST_EPOCH_SEED = 508;
 const WRITE_GAP_MAX_MS = 1_500;
 
 const nowMsOf = ({ cluster }: Run): number => cluster.world.time.nowMs();
@@ -244,11 +248,43 @@ async function recover(run: Run, faults: readonly InjectedFault[]): Promise<void
       await operator.run({ kind: "failover", allowDataLoss: mayLackWrites });
 }
 
+/** No site may be promoted if the last epoch's log is gone, so the run ends with a refusal instead of service. */
+async function expectRefusal(run: Run): Promise<void> {
+  const { cluster, operator } = run;
+  const lastEpoch = () =>
+    Math.max(
+      ...cluster.sites.map(({ machine }) => {
+        const entry = storeServerAt(machine)?.entries.get("state/epoch");
+        return (JSON.parse(entry?.value ?? "{}") as Partial<EpochRecord>).epoch ?? 0;
+      }),
+    );
+  const [epoch, sinceMs] = [lastEpoch(), nowMsOf(run)];
+  const exitCode = await operator.run({ kind: "failover", allowDataLoss: true });
+  const isPrompt = nowMsOf(run) - sinceMs <= REFUSAL_MAX_MS;
+  if (exitCode !== REFUSED || !isPrompt || !/any log of the last primary's epoch/.test(operator.lastError()))
+    run.violate("no refusal", `the last epoch's log is gone, but a failover exited with ${exitCode}`);
+  if ((await servesWithin(run, PATIENCE_MS)) || lastEpoch() !== epoch)
+    run.violate("no refusal", "the last epoch's log is gone, but a new epoch has begun");
+  operator.checkRefusals();
+}
+
+/** The primary is off while its successor serves and loses its disk. */
+async function loseEpoch(run: Run): Promise<void> {
+  const { openings } = run.oracle;
+  const powerOn = openings[0]?.site.powerOff();
+  await holdsWithin(run, SERVES_WITHIN_MS, () => openings.length > 1);
+  if (openings[1] !== undefined) FAULTS["lost disk"](openings[1].site)();
+  powerOn?.();
+  await run.sleep(PATIENCE_MS);
+  if (!run.oracle.isEpochLost()) run.violate("no refusal", "the seed no longer destroys an epoch");
+}
+
 async function runPhases(run: Run, seed: number): Promise<void> {
   const { cluster, oracle, operator } = run;
   const { random, trace } = cluster.world;
   await expectService(run, "after the first start");
   await expectHealth(run, "after the first start");
+  if (seed === LOST_EPOCH_SEED) return await loseEpoch(run).then(() => expectRefusal(run));
   const style = seed % 2 === 0 ? "mix" : "incident";
   const expectOperationToEnd = cluster.scenario.hasOperation ? beginOperation(run) : null;
   if (style === "mix" && random.below(8) === 0) {
@@ -263,6 +299,7 @@ async function runPhases(run: Run, seed: number): Promise<void> {
     for (const { heal } of faults) heal();
     trace("run", "all faults have ended");
     await recover(run, faults);
+    if (oracle.isEpochLost()) return await expectRefusal(run);
     await expectOperationToEnd?.(false);
   }
   await expectService(run, "after the faults had ended");

@@ -30,6 +30,7 @@ const withTwoSites = (facts: Partial<TwoSiteFacts>) =>
       lastSynchronousSet: opened,
       leaseAgeMs: null,
       commitsWithoutStandby: false,
+      hasStandbys: true,
       ...facts,
     },
   );
@@ -44,6 +45,12 @@ test("one of two sites keeps a store that answers, and rebuilds none beside a se
   assert.equal(replacementOf(withTwoSites({ copiedEntries: "store available" })), undefined);
   assert.match(refusalOf(withTwoSites({ other: { ...rival, isServing: true } })), /^paris is not lost/);
   assert.match(refusalOf(withTwoSites({ copiedEntries: null })), /no replica/);
+});
+
+test("one of two sites rebuilds no store if its log lacks the last epoch, unless it will restore a backup", () => {
+  const copiedEntries = stateEntries({ opened: { ...opened, epoch: 99 } });
+  assert.match(refusalOf(withTwoSites({ copiedEntries })), /any log of the last primary's epoch/);
+  assert.equal(refusalOf(withTwoSites({ copiedEntries, hasStandbys: false })), "allowed");
 });
 
 const self = { name: "frankfurt" } as FailoverPlan["self"];

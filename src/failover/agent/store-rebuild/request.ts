@@ -96,6 +96,7 @@ async function twoSiteFacts(options: StoreRebuildOptions, otherSite: PeerAgent):
     lastSynchronousSet: view?.opened?.value ?? null,
     leaseAgeMs: leaseSighting && clock.nowMs() - leaseSighting.firstSeenAtMs,
     commitsWithoutStandby: options.plan.whenReplicaLost === "continue",
+    hasStandbys: options.plan.hasStandbys,
     at: clock.wall(),
   };
 }

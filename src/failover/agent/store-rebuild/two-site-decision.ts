@@ -8,6 +8,7 @@ import {
   assessFailoverLoss,
   describeRestartedVoters,
   describeUnprotected,
+  missingEpochRefusal,
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { describeLastContact, newerEpochRefusal, type RebuildDecision } from "./decision.ts";
 import type { StoreTrust } from "./generations.ts";
@@ -27,6 +28,8 @@ export interface TwoSiteFacts {
   /** The time since the lease last changed, or null if this agent has never seen it. */
   readonly leaseAgeMs: number | null;
   readonly commitsWithoutStandby: boolean;
+  /** False if the failover restores a backup. */
+  readonly hasStandbys: boolean;
   readonly at: string;
 }
 
@@ -62,6 +65,10 @@ export function decideTwoSiteRebuild(request: StoreRebuildRequest, facts: TwoSit
     { generation, by, reason, at, lost },
   );
   const synchronousSet = synchronousSetIn(entries);
+  // The failover that follows would be refused, so the store is left as it is.
+  const logEpoch = status.recovery?.role === "standby" ? status.recovery.logEpoch : null;
+  if (facts.hasStandbys && logEpoch !== null && logEpoch < (synchronousSet?.epoch ?? 0))
+    return { code: "WORKFLOW_REFUSED", refused: missingEpochRefusal() };
   const loss = twoSiteLoss(status, synchronousSet, lost);
   if (isPreview) return unchanged(loss);
   if (loss.needsLossAccepted && request.allowDataLoss === false)

@@ -120,6 +120,19 @@ test("an excessive or unknown loss is refused until an operator accepts it with 
   assert.equal(await rig([null]).steps.assess(flow("ada", "flood")), "unknown");
 });
 
+test("without a log of the last epoch, only a failover that restores a backup proceeds", async () => {
+  const missing = judgedAt(7, { within: false, highest: null, lacksEpoch: true });
+  const { steps, swaps } = rig([missing, missing, { ...missing, unreported: ["rome"] }, missing]);
+  const refusal =
+    /"refused":"no site that answers has replayed any log.*old primary back.*or restore a backup/;
+  assert.match(JSON.stringify(await steps.assess(flow("ada", "flood"))), refusal);
+  assert.match(JSON.stringify(await steps.swap(flow("ada", "flood", judgedAt(6)))), refusal);
+  assert.match(JSON.stringify(await steps.assess(flow("ada", null))), /"refused".*reported by rome/);
+  assert.deepEqual(swaps, []);
+  const restoring = { ...flow("ada", "flood"), request: { ...REQUEST, restores: true } } as const;
+  assert.match(JSON.stringify(await steps.assess(restoring)), /accepted by ada/);
+});
+
 test("the swap compares the lease that the estimate used, and records the position that the new primary must reach", async () => {
   const { steps, swaps } = rig([], (requestCount) => (requestCount === 3 ? sealingView : null));
   const proof = await steps.swap(flow("ada", null, judgedAt(7)));

@@ -6,7 +6,7 @@ import {
   type WorkflowRecord,
   type StepOutcome,
 } from "../../state-machine/workflows/advance.ts";
-import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
+import { lossEvent, describeLoss, missingEpochRefusal } from "../../state-machine/data-loss/failover-loss.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -97,6 +97,8 @@ export function failoverStepPerformers({
     const description = describeLoss(assessment);
     log.emit(lossEvent(assessment, request.from));
     if (assessment.within) return { what: description, by: site, loss: assessment };
+    if (assessment.lacksEpoch === true && request.restores !== true)
+      return { refused: missingEpochRefusal(assessment.unreported) };
     if (reason === null || allowsLoss !== true)
       return {
         refused: `${description}; to accept the data loss, run the command again with --allow-data-loss and --reason`,
@@ -179,13 +181,13 @@ export function failoverStepPerformers({
         // The position of a reverted log promises nothing.
         const assumedPosition =
           assessment.highest?.reverted === true ? undefined : assessment.highest?.position;
-        const backupAt =
-          workflow.request.restores === true ? workflow.request.coordinator : assessment.earlierLog?.site;
         const acceptedLoss = {
           by: requestedBy,
           reason: reason ?? describeLoss(assessment),
           ...(assumedPosition === undefined ? {} : { upTo: assumedPosition }),
-          ...(assumedPosition === undefined && backupAt !== undefined ? { backupAt } : {}),
+          ...(assumedPosition === undefined && workflow.request.restores === true
+            ? { backupAt: workflow.request.coordinator }
+            : {}),
         };
         decisions.dispatch({
           kind: "start-failover",

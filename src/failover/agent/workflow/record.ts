@@ -24,7 +24,7 @@ const lossAssessmentSchema = z.object({
   highest: z
     .object({ site: z.string(), position: z.number(), reverted: z.literal(true).optional() })
     .nullable(),
-  earlierLog: z.object({ site: z.string(), epoch: z.number() }).optional(),
+  lacksEpoch: z.literal(true).optional(),
   rolledBack: z.array(z.string()).optional(),
   unreported: z.array(z.string()).optional(),
   restartedPrimary: z.object({ uncheckedVoters: z.array(z.string()) }).optional(),

@@ -270,17 +270,12 @@ test("unprotected writes make the estimate unknown, but do not hold the failover
   assert.match(describeLoss(assessment), /is unknown: commits of role app do not wait/);
 });
 
-test("a log of an earlier epoch is offered only if no site has any of the primary's epoch", () => {
-  const logs = [standby("frankfurt", 9_000, 2), standby("london", 500, 3), standby("rome", 700, 3)];
-  const assessment = judge({ logs });
-  assert.deepEqual([assessment.earlierLog, assessment.within], [{ site: "rome", epoch: 3 }, false]);
-  assert.match(
-    describeLoss(assessment),
-    /rome continues from epoch 3, and every write of the later epochs is lost/,
-  );
-  const offeredWith = (log: ReportedLog) => judge({ logs: [...logs, log] }).earlierLog?.site;
-  assert.equal(offeredWith({ ...standby("oslo", 800, 3), unpromotable: true }), "rome");
-  assert.equal(offeredWith({ ...standby("oslo", 800, 3), role: "down" }), "rome");
-  assert.equal(offeredWith({ ...standby("oslo", 800), unpromotable: true }), undefined);
-  assert.equal(offeredWith({ ...standby("paris", 800), role: "primary" }), undefined);
+test("the estimate reports that no running database has a log of the primary's epoch", () => {
+  const lacksEpochWith = (log: ReportedLog) =>
+    judge({ logs: [standby("frankfurt", 9_000, 3), log] }).lacksEpoch;
+  assert.equal(lacksEpochWith(standby("oslo", 800, 2)), true);
+  assert.equal(lacksEpochWith({ ...standby("oslo", 800), role: "down" }), true);
+  assert.equal(lacksEpochWith(standby("oslo", 800)), undefined);
+  assert.equal(lacksEpochWith(standby("oslo", 800, 99)), undefined);
+  assert.equal(lacksEpochWith({ ...standby("paris", 800), role: "primary" }), undefined);
 });

@@ -100,17 +100,6 @@ function relianceOnRestartedVoters(
       );
 }
 
-/** Ranks the logs as a forced recovery does. A site that has some of `epoch`, but cannot be promoted, should be repaired instead. */
-function bestLogBefore(epoch: number, logs: readonly ReportedLog[]): LossAssessment["earlierLog"] {
-  if (logs.some(({ lastEpoch }) => lastEpoch !== null && lastEpoch >= epoch)) return undefined;
-  const [best] = logs
-    .filter(
-      ({ role, lastEpoch, unpromotable }) => role !== "down" && lastEpoch !== null && unpromotable !== true,
-    )
-    .toSorted((a, b) => (b.lastEpoch ?? 0) - (a.lastEpoch ?? 0) || (b.position ?? 0) - (a.position ?? 0));
-  return best && { site: best.site, epoch: best.lastEpoch ?? 0 };
-}
-
 export function assessFailoverLoss(
   inputs: FailoverLossInputs,
   rpoObjectiveMs: number,
@@ -126,12 +115,12 @@ export function assessFailoverLoss(
     inputs.publishedPositions.site === synchronousSet.primary
       ? inputs.publishedPositions
       : null;
-  const logsOnBranch = logs.filter(
-    ({ site, role, lastEpoch }) =>
-      role !== "down" &&
-      lastEpoch !== null &&
-      lastEpoch >= synchronousSet.epoch &&
-      // The failover does not wait for a running asynchronous primary, so writes that only it has are still lost.
+  const logsWithEpoch = logs.filter(
+    ({ role, lastEpoch }) => role !== "down" && lastEpoch !== null && lastEpoch >= synchronousSet.epoch,
+  );
+  // The failover does not wait for a running asynchronous primary, so writes that only it has are still lost.
+  const logsOnBranch = logsWithEpoch.filter(
+    ({ site, role }) =>
       !(synchronousSet.acknowledgements === 0 && role === "primary" && site === synchronousSet.primary),
   );
   const logEnds = logsOnBranch.map((log) => ({ ...log, endPosition: log.position ?? 0 }));
@@ -186,7 +175,6 @@ export function assessFailoverLoss(
   );
   const isWithinRpo = checkLossBudget(estimate, rpoObjectiveMs, null).kind === "within";
   const rolledBack = logs.filter(isRolledBack).map(({ site }) => site);
-  const earlierLog = bestLogBefore(synchronousSet.epoch, logs);
   const primaryAnswers = logs.some(({ site }) => site === synchronousSet.primary);
   const unreported = expectedSites.filter(
     (name) =>
@@ -202,7 +190,7 @@ export function assessFailoverLoss(
     complete: hasAllWrites,
     primaryAnswers,
     highest: mostAdvanced,
-    ...(earlierLog === undefined ? {} : { earlierLog }),
+    ...(logsWithEpoch.length === 0 ? { lacksEpoch: true } : {}),
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
     ...(unreported.length === 0 ? {} : { unreported }),
     ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
@@ -242,6 +230,12 @@ export function describeUnprotected(names: readonly string[]): string {
   ].join(", and ");
 }
 
+/** A log of an earlier epoch is never promoted: the estimate cannot tell how much it lacks, or whether a silent site has more. */
+export function missingEpochRefusal(unreported: readonly string[] = []): string {
+  const silentSites = unreported.length === 0 ? "" : ` (no log was reported by ${unreported.join(", ")})`;
+  return `no site that answers has replayed any log of the last primary's epoch${silentSites}, so none can be promoted, even with --allow-data-loss. Bring the old primary back with its data; or, if a standby has received that log, repair or unfence it, let it replay, and run the command again; or restore a backup (docs/how-to/restore.md#when-all-sites-are-lost)`;
+}
+
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
   const { estimate, allowedMs: rpoObjectiveMs, within: isWithinRpo } = assessment;
@@ -264,7 +258,6 @@ export function describeLoss({
   within: isWithinRpo,
   complete: hasAllWrites,
   highest: mostAdvanced,
-  earlierLog,
   rolledBack = [],
   unreported = [],
   restartedPrimary,
@@ -293,11 +286,6 @@ export function describeLoss({
     mostAdvanced === null
       ? "no site on the primary's timeline both answers and can be promoted, so first see whether one can be repaired"
       : `the most advanced site is ${mostAdvanced.site}, at log position ${mostAdvanced.position}`,
-    ...(earlierLog === undefined
-      ? []
-      : [
-          `otherwise ${earlierLog.site} continues from epoch ${earlierLog.epoch}, and every write of the later epochs is lost`,
-        ]),
     lastKnown === null
       ? "the primary's last log position is unknown"
       : `the primary was at log position ${lastKnown.position} when last seen, at least ${Math.round(lastKnown.ageMs)} ms ago`,

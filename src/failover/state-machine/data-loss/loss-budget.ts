@@ -53,8 +53,8 @@ export interface LossAssessment {
     readonly position: number;
     readonly reverted?: true | undefined;
   } | null;
-  /** The most advanced promotable log, if no responding site has any of the primary's epoch. An accepted loss promotes it. */
-  readonly earlierLog?: { readonly site: string; readonly epoch: number } | undefined;
+  /** Present if no running database has any log of the last opened epoch. No seal could then be chosen. */
+  readonly lacksEpoch?: true | undefined;
   /** The responding sites that have lost flushed writes. Absent if there are none. */
   readonly rolledBack?: readonly string[] | undefined;
   /** The promotable standbys that have not reported a log, and may have more than `highest`. Absent if there are none. */
