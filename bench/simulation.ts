@@ -9,8 +9,10 @@ import { progress } from "../test/support/provisioning.ts";
 import { noneBar, report, reported } from "./report.ts";
 
 const RUN_SEEDS = new URL("../test/failover/simulation/run-seeds.ts", import.meta.url).pathname;
-/** Node.js keeps some abort signals of killed agents, so each process runs only this many seeds. */
-const SEEDS_PER_PROCESS = 200;
+/** Each process spends several seconds on compiling, and the last one may run alone. */
+const SEEDS_PER_PROCESS = 500;
+/** Most objects live for less than a seed, and the other cores are busy with other seeds. */
+const V8_FLAGS = ["--min-semi-space-size=64", "--max-semi-space-size=64", "--single-threaded-gc"];
 
 const { values } = parseArgs({
   options: {
@@ -35,7 +37,12 @@ const results: SeedSummary[] = [];
 
 async function runBatch(offset: number): Promise<void> {
   const range = [firstSeed + offset, Math.min(SEEDS_PER_PROCESS, seedCount - offset)].map(String);
-  const { stdout } = await promisify(execFile)(process.execPath, [...process.execArgv, RUN_SEEDS, ...range]);
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    ...process.execArgv,
+    ...V8_FLAGS,
+    RUN_SEEDS,
+    ...range,
+  ]);
   for (const line of stdout.trim().split("\n")) {
     const result = JSON.parse(line) as SeedSummary;
     results.push(result);

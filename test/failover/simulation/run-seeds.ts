@@ -1,4 +1,5 @@
 // Runs a range of seeds, and prints one line of JSON for each: run-seeds.ts FIRST COUNT
+import { usePlainAbortSignals } from "./fakes/abort.ts";
 import { simulate } from "./simulate.ts";
 
 export interface SeedSummary {
@@ -11,6 +12,7 @@ export interface SeedSummary {
 }
 
 const [first = 1, count = 1] = process.argv.slice(2).map(Number);
+usePlainAbortSignals();
 for (let seed = first; seed < first + count; seed += 1) {
   const { scenario, violation, simulatedMs, acknowledgedCount, epochCount } = await simulate(seed);
   const summary: SeedSummary = {

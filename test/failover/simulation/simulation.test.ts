@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { usePlainAbortSignals } from "./fakes/abort.ts";
 import { PLANTED_BUGS } from "./planted-bugs.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
@@ -22,6 +23,8 @@ test("a seed gives the same trace every time, and another seed a different one",
   assert.match(first, / fault /);
   assert.notEqual(await traceOf(3), first);
   assert.equal(await traceOf(4), first);
+  using _signals = usePlainAbortSignals();
+  assert.equal(await traceOf(4), first, "the abort signals of long runs must not change a trace");
 });
 
 test("the agent and its clients use no real timer, which would make a seed's trace vary", () => {
