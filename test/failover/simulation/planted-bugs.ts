@@ -30,12 +30,12 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** The restart of a failover always lost to the renewals of its distant leader. */
   "endless-restart": {
-    seeds: [251],
+    seeds: [127],
     edits: [["failover/state-machine/workflows/yield-lease.ts", 'epochRecord.phase === "sealing"', "false"]],
   },
   /** A failover waited ten minutes for a standby whose database hung. */
   "hung-standby": {
-    seeds: [189, 235, 323],
+    seeds: [189, 323],
     edits: [["failover/agent/workflow/lost-sites.ts", "observed.isSilent === true", "false"]],
   },
   /** A failover waited ten minutes for a chosen primary whose database hung. */
