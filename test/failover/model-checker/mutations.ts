@@ -386,7 +386,7 @@ export const WORKFLOW_MUTATIONS: readonly WorkflowMutation[] = [
     rules: {
       ...WORKFLOW_RULES,
       advance: (record, event, agent) =>
-        event.kind === "checked" && event.completion === "unknown"
+        event.kind === "performed" && event.result === "unknown"
           ? advanceWorkflow(record, { kind: "checked", completion: { what: "perhaps", by: agent } }, agent)
           : advanceWorkflow(record, event, agent),
     },

@@ -117,12 +117,9 @@ export function walkWorkflows(rules: WorkflowRules, seed: number, stepsMax: numb
     }
     switch (next.do) {
       case "check": {
-        const sure = calm || random.next() < 0.8;
-        const completion: StepProof | "not done" | "unknown" = !sure
-          ? "unknown"
-          : done.has(`${ownRecord.id} ${ownRecord.at}`)
-            ? { what: "seen", by: name }
-            : "not done";
+        const completion: StepProof | "not done" = done.has(`${ownRecord.id} ${ownRecord.at}`)
+          ? { what: "seen", by: name }
+          : "not done";
         set(index, { next: rules.advance(ownRecord, { kind: "checked", completion }, name) });
         return `${name} asks whether ${currentWorkflowStep(ownRecord)?.kind ?? "nothing"} is done: ${typeof completion === "string" ? completion : "yes"}`;
       }
@@ -148,7 +145,8 @@ export function walkWorkflows(rules: WorkflowRules, seed: number, stepsMax: numb
       case "perform":
         perform(ownRecord);
         // The agent finds out whether the step took effect by checking again.
-        set(index, { record: null, next: null });
+        if (calm || random.next() < 0.8) set(index, { record: null, next: null });
+        else set(index, { next: rules.advance(ownRecord, { kind: "performed", result: "unknown" }, name) });
         return `${name} performs ${(next.step satisfies WorkflowStep).kind}`;
       case "wait":
         set(index, { record: null, next: null });

@@ -6,9 +6,7 @@ import { initialFailoverState, type FailoverState } from "../../state-machine/si
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
 import {
   shouldFailOverAutomatically,
-  isLeftToLossMonitor,
   isWithoutPrimary,
-  lossPollIntervalMs,
   type PrimaryWatch,
   watchPrimary,
 } from "./loss-decision.ts";
@@ -138,21 +136,5 @@ test("the time without a primary runs from the first poll that finds none, and s
     };
     watch = watchPrimary(watch, polled, atMs);
     assert.equal(watch.withoutPrimarySinceMs, sinceMs, `at ${atMs} ms`);
-  }
-});
-
-test("the monitor leaves a synchronous primary to the state machine, and polls slowly while that primary serves", () => {
-  const cases = [
-    // [phase, acknowledgements, without a primary since, may fail over, poll interval]
-    ["opened", 0, null, true, 100],
-    ["opened", 1, null, false, 300],
-    ["opened", 1, NOW, false, 100],
-    ["sealing", 1, null, true, 100],
-    ["named", 1, null, false, 100],
-  ] as const;
-  for (const [phase, acknowledgements, withoutPrimarySinceMs, ...expected] of cases) {
-    const polled = state(phase, 0, acknowledgements);
-    const intervalMs = lossPollIntervalMs({ acknowledgements }, polled, { withoutPrimarySinceMs });
-    assert.deepEqual([isLeftToLossMonitor(polled), intervalMs], expected, `${phase}, ${acknowledgements}`);
   }
 });

@@ -8,8 +8,6 @@ import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { FailoverPlan } from "../loop/options.ts";
 
-const POLL_MS = 100;
-const IDLE_POLL_MS = 300;
 /** An older view of the store is no evidence of a silence. */
 const FRESH_MS = 300;
 /** A killed engine normally finishes crash recovery within this time. */
@@ -75,20 +73,6 @@ export function watchPrimary(
     : null;
   return { epochRevision, epochChangedAtMs, withoutPrimarySinceMs };
 }
-
-/** The monitor polls less often while the state machine is watching a synchronous primary. */
-export function lossPollIntervalMs(
-  plan: Pick<FailoverPlan, "acknowledgements">,
-  { view }: Pick<FailoverState, "view">,
-  { withoutPrimarySinceMs }: Pick<PrimaryWatch, "withoutPrimarySinceMs">,
-): number {
-  const hasSynchronousPrimary = view?.epoch?.value.phase === "opened" && plan.acknowledgements > 0;
-  return hasSynchronousPrimary && withoutPrimarySinceMs === null ? IDLE_POLL_MS : POLL_MS;
-}
-
-/** The state machine handles a synchronous primary's silence (next-swap.ts), but not an asynchronous one's or missing seals. */
-export const isLeftToLossMonitor = ({ view }: Pick<FailoverState, "view">): boolean =>
-  view?.epoch?.value.phase === "sealing" || view?.opened?.value.acknowledgements === 0;
 
 /** Whether to start an automatic failover now. `withoutPrimaryMs` is how long there has been no primary. */
 export function shouldFailOverAutomatically(

@@ -21,13 +21,7 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseClusterView, STATE_PREFIX } from "../store/state-records.ts";
 import { LOG_POSITIONS_KEY, parseLogPositions } from "./log-publisher.ts";
-import {
-  isLeftToLossMonitor,
-  lossPollIntervalMs,
-  type PrimaryWatch,
-  shouldFailOverAutomatically,
-  watchPrimary,
-} from "./loss-decision.ts";
+import { type PrimaryWatch, shouldFailOverAutomatically, watchPrimary } from "./loss-decision.ts";
 import { failoverLossInputs, ownReportedLog, peerReportedLog, rankLogs } from "./loss-inputs.ts";
 
 export interface LossMonitorOptions {
@@ -52,6 +46,9 @@ export interface LossMonitor {
   run(): Promise<void>;
 }
 
+const POLL_MS = 100;
+/** The interval while the state machine is watching a synchronous primary. */
+const IDLE_POLL_MS = 300;
 const RETRY_MS = 1_000;
 const READ_MAX_MS = 1_000;
 /** A shorter timeout for the silent primary's agent, which responds either at once or not at all. */
@@ -105,15 +102,15 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
       );
   }
 
-  async function assessAndFailOver(stateBefore: FailoverState, withoutPrimaryMs: number): Promise<void> {
+  async function assessAndFailOver({ view }: FailoverState, withoutPrimaryMs: number): Promise<void> {
     const assessment = await assess();
     latest = assessment === null ? null : { assessment, atMs: clock.nowMs() };
     if (assessment === null) return;
     logAssessment(assessment);
-    if (
-      isLeftToLossMonitor(stateBefore) &&
-      shouldFailOverAutomatically(plan, decisions.state(), assessment, withoutPrimaryMs)
-    )
+    // The state machine handles a synchronous primary's silence (next-swap.ts), but not an asynchronous one's or missing seals.
+    const isLeftToMonitor =
+      view?.epoch?.value.phase === "sealing" || view?.opened?.value.acknowledgements === 0;
+    if (isLeftToMonitor && shouldFailOverAutomatically(plan, decisions.state(), assessment, withoutPrimaryMs))
       await failOver(assessment);
   }
 
@@ -128,7 +125,9 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         lastMessage = "";
       } else if (latest === null || nowMs - latest.atMs >= RETRY_MS)
         await assessAndFailOver(state, nowMs - watch.withoutPrimarySinceMs);
-      await coalescedSleep(clock, lossPollIntervalMs(plan, state, watch), signal);
+      const hasSynchronousPrimary = state.view?.epoch?.value.phase === "opened" && plan.acknowledgements > 0;
+      const isIdle = hasSynchronousPrimary && watch.withoutPrimarySinceMs === null;
+      await coalescedSleep(clock, isIdle ? IDLE_POLL_MS : POLL_MS, signal);
     }
   }
 

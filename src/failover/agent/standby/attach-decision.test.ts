@@ -5,10 +5,8 @@ import { testReplication } from "../../state-machine/test-records.ts";
 import {
   chooseAttachMethod,
   divergenceOf,
-  isRepeatedFollow,
   stepAfterRefusedStream,
   stepBeforeAttaching,
-  strandedByRefusedRewind,
 } from "./attach-decision.ts";
 
 const view = (change: Partial<ReplicationView>) =>
@@ -112,27 +110,6 @@ test("a refused stream changes no data until the source has been promoted", () =
     ["HAS_MORE", 2, { kind: "rewind" }],
   ] as const)
     assert.deepEqual(stepAfterRefusedStream({ refused, what: "refused" }, primary, epoch), expected);
-});
-
-test("after a refused rewind, the data is still a replica only if the reason is missing WAL", () => {
-  for (const [refused, kind] of [
-    ["WAL_REMOVED", "not-rewindable"],
-    ["HISTORIES_ALIKE", "unusable"],
-  ] as const)
-    assert.equal(strandedByRefusedRewind({ refused, what: "refused" }).kind, kind);
-});
-
-test("only following a demoted source again in the same epoch goes unrecorded", () => {
-  const metadata = { following: { epoch: 2, source: "paris" } };
-  const cases = [
-    // [how, the source is in recovery, epoch, repeated]
-    ["follow", true, 2, true],
-    ["follow", true, 3, false],
-    ["follow", false, 2, false],
-    ["rewind", true, 2, false],
-  ] as const;
-  for (const [how, inRecovery, epoch, expected] of cases)
-    assert.equal(isRepeatedFollow({ how }, { inRecovery }, metadata, epoch), expected);
 });
 
 test("a count of zero divergent transactions is unknown if the log may have lost writes", () => {

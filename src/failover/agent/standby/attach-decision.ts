@@ -5,7 +5,6 @@ import type {
   ReplicationView,
 } from "../../../engines/contracts/engine.ts";
 import type { RejoinRecord } from "../../state-machine/workflows/history-records.ts";
-import type { AgentMetadata } from "../member/metadata.ts";
 import type { MemberRefusal } from "../member/requests.ts";
 import type { StrandedStandby } from "./rejoin.ts";
 
@@ -107,14 +106,6 @@ export function stepAfterRefusedStream(
     : { kind: "rewind" };
 }
 
-export const strandedByRefusedRewind = ({
-  refused,
-  what,
-}: MemberRefusal<RecoverableReplicationError>): StrandedStandby => ({
-  kind: refused === "WAL_REMOVED" ? "not-rewindable" : "unusable",
-  cause: `this site cannot be rewound: ${what}`,
-});
-
 export interface Attachment
   extends Pick<
     ActionProof,
@@ -123,14 +114,6 @@ export interface Attachment
   /** What was done, which may be more than was planned. */
   readonly how: "follow" | "rewind" | "seed";
 }
-
-/** A volume cannot stream from a demoted primary, so the request repeats until there is a new epoch. It is recorded once. */
-export const isRepeatedFollow = (
-  { how }: Pick<Attachment, "how">,
-  source: Pick<ReplicationView, "inRecovery">,
-  { following }: Pick<AgentMetadata, "following">,
-  epoch: number,
-): boolean => how === "follow" && source.inRecovery && following?.epoch === epoch;
 
 /** If `mayHaveLostWrites`, the log that was compared may lack some, so finding no divergent transaction proves nothing. */
 export function divergenceOf(

@@ -29,7 +29,6 @@ import {
   type AttachMethod,
   chooseAttachMethod,
   divergenceOf,
-  isRepeatedFollow,
   stepAfterRefusedStream,
   stepBeforeAttaching,
 } from "./attach-decision.ts";
@@ -110,7 +109,12 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       await options.noteDivergence("this replica had writes of its own, which a clone replaces");
     try {
       const attachment = await attach(method, source, epoch);
-      if (isRepeatedFollow(attachment, sourceView, metadataFile.current(), epoch)) {
+      // A volume cannot stream from a demoted primary, so the request repeats until there is a new epoch. It is recorded once.
+      if (
+        attachment.how === "follow" &&
+        sourceView.inRecovery &&
+        metadataFile.current().following?.epoch === epoch
+      ) {
         await waitUntil(options.isSuperseded, {
           clock,
           intervalMs: POLL_MS,

@@ -8,7 +8,7 @@ import { runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { currentHost } from "../../host.ts";
 import { isNewlyAdopted } from "../member/metadata.ts";
 import { CLONE_TIMEOUT_MS, DEMOTE_GRACE_MS, type MemberRequests } from "../member/requests.ts";
-import { type Attachment, strandedByRefusedRewind } from "./attach-decision.ts";
+import type { Attachment } from "./attach-decision.ts";
 import type { KeptData, KeptDataOptions } from "./kept-data.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import type { Source } from "./source.ts";
@@ -128,7 +128,8 @@ export function startDataRewriter(options: DataRewriterOptions, kept: KeptData):
         ),
     );
     if (!("refused" in rewindResult)) return { ...rewindResult, how: "rewind" };
-    return await recover(strandedByRefusedRewind(rewindResult), source, epoch);
+    const kind = rewindResult.refused === "WAL_REMOVED" ? "not-rewindable" : "unusable";
+    return await recover({ kind, cause: `this site cannot be rewound: ${rewindResult.what}` }, source, epoch);
   }
 
   async function seed(source: Source, epoch: number, reason: string): Promise<Attachment> {

@@ -69,9 +69,9 @@ export function storeRebuildHandler(options: StoreRebuildOptions): StoreRebuildH
       throw cause;
     });
     options.log.warning(
-      `${by} declared ${begun?.lost.join(", ") ?? String(lost)} lost (${reason}): ${warning}`,
+      `${by} declared ${replacement.recovery?.lost.join(", ") ?? String(lost)} lost (${reason}): ${warning}`,
     );
-    if (begun !== null)
+    if (replacement.recovery !== undefined)
       options.suspend(`${by} forced a recovery: this site is rebuilding the consensus store`);
     return { response, onResponseSent: options.restartRequested };
   };

@@ -91,7 +91,6 @@ for (const kind of KINDS)
 
 test("a step with an unknown outcome waits", () => {
   const record = newWorkflow("one", request("failover"), "ada", null);
-  assert.equal(advanceWorkflow(record, { kind: "checked", completion: "unknown" }, "paris").do, "wait");
   assert.equal(advanceWorkflow(record, { kind: "performed", result: "unknown" }, "paris").do, "wait");
 });
 

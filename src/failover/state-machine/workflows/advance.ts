@@ -41,7 +41,7 @@ export interface WorkflowRecord {
 
 export type WorkflowEvent =
   /** The performer's report on whether the current step is done. */
-  | { readonly kind: "checked"; readonly completion: StepProof | "not done" | "unknown" }
+  | { readonly kind: "checked"; readonly completion: StepProof | "not done" }
   | { readonly kind: "performed"; readonly result: StepOutcome };
 
 export type WorkflowAction =
