@@ -44,6 +44,8 @@ const ROUND_TRIPS = {
   request: 3,
   /** A new connection to a database or etcd member, with TLS, the login and a few queries. */
   session: 12,
+  /** A session that reads another site's MariaDB status: ten, four if the queries are repeated, and some to spare. */
+  observation: 20,
   /** A standby checks its new source and connects to it, in up to three sessions. */
   follow: 36,
   /** A MariaDB replica finds that its account is locked, and follows its source again with the other one. */

@@ -59,7 +59,7 @@ export function attachMariadb(
     );
   const observeTimeoutMs = linkTimeoutMs(
     OBSERVE_TIMEOUT_MS,
-    "session",
+    "observation",
     member.listenAddress === undefined ? member : {},
   );
   return {

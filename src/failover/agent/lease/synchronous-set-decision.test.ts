@@ -266,3 +266,32 @@ test("a voter that was removed before it had reconnected gets more time at its n
     setStore(["b", "c"], 0),
   );
 });
+
+test("a distant voter that has just reconnected stays while the primary opens a session to read its position", () => {
+  const step = (flushed: number, nowMs: number, excessRoundTripMs?: number) =>
+    plan({
+      synchronousSet: both.synchronousSet,
+      replication: view([standby("b", 1_000), standby("c", flushed)], ["b", "c"]),
+      progress: { c: { flushed, sinceMs: 0 } },
+      excessRoundTripMs,
+      nowMs,
+    });
+  const removed = setEngine(["b"], 1);
+  assert.deepEqual(step(0, 12 * 280, 230), { do: "nothing" });
+  assert.deepEqual(step(0, STANDBY_STALLED_MS + 12 * 230, 230), removed);
+  assert.deepEqual(step(500, STANDBY_STALLED_MS, 230), removed, "a known position that does not advance");
+  assert.deepEqual(step(0, STANDBY_STALLED_MS), removed, "near sites");
+});
+
+test("between distant sites, a voter has time to apply its relay log and reconnect at its first admission", () => {
+  const step = (nowMs: number) =>
+    plan({
+      synchronousSet: both.synchronousSet,
+      replication: view([standby("b", 1_000)], ["b", "c"]),
+      progress: { c: { flushed: -1, sinceMs: 0 } },
+      reconnectDeadlines: recordAdmissions(new Map(), ["c"], 0, { excessRoundTripMs: 230 }),
+      nowMs,
+    });
+  assert.deepEqual(step(RECONNECT_MAX_MS), { do: "nothing" });
+  assert.deepEqual(step(RECONNECT_MAX_MS + 72 * 230), setEngine(["b"], 1));
+});

@@ -2,6 +2,7 @@
 // removed if enough remain, one step at a time (src/failover/state-machine/quorum.ts). It is pure: the agent performs each step and
 // asks for the next.
 import { STANDBY_STALLED_MS } from "../../../core/failover/lease-timings.ts";
+import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import type { WhenReplicaLost } from "../../../core/plan/plan.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
@@ -38,7 +39,14 @@ export function trackStandbyProgress(
   );
 }
 
-export interface SynchronousSetState {
+/**
+ * A new stream has position 0 until the primary learns the real one, for which a MariaDB primary opens a session to the
+ * standby. Removing the standby meanwhile would end that stream, so a distant one would be added and removed forever.
+ */
+const stalledAfterMs = ({ flushed }: FlushProgress, delay: LinkDelay): number =>
+  flushed === 0 ? linkTimeoutMs(STANDBY_STALLED_MS, "session", delay) : STANDBY_STALLED_MS;
+
+export interface SynchronousSetState extends LinkDelay {
   readonly synchronousSet: SynchronousSet;
   readonly replication: ReplicationView;
   readonly progress: ProgressByStandby;
@@ -83,10 +91,14 @@ export function desiredVoters({
   discardsUnappliedLog = false,
   impaired = [],
   maxHealthyLag,
+  excessRoundTripMs,
   nowMs,
 }: SynchronousSetState): QuorumVoters {
   const standbySites = promotableSites.filter((site) => site !== synchronousSet.primary);
-  const isProgressing = (site: string) => nowMs - (progress[site]?.sinceMs ?? nowMs) < STANDBY_STALLED_MS;
+  const isProgressing = (site: string) => {
+    const last = progress[site];
+    return last === undefined || nowMs - last.sinceMs < stalledAfterMs(last, { excessRoundTripMs });
+  };
   const healthyStandbys = standbySites.filter((site) => {
     const standby = replication.standbys.find(({ name, state }) => name === site && state === "streaming");
     if (synchronousSet.standbys.includes(site)) return isProgressing(site);

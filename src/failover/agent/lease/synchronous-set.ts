@@ -208,6 +208,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     reconnectDeadlines: tracked.reconnectDeadlines,
     impaired: plan.candidates.filter((name) => isImpaired(name, view)),
     maxHealthyLag: options.maxHealthyLag,
+    excessRoundTripMs: storeClient.excessRoundTripMs,
     reloadPosition: tracked.loaded.position(),
     isStoreUpdatePending: !records.isCurrent(view),
     nowMs,
