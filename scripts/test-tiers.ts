@@ -43,6 +43,7 @@ const GATE = {
   recipes: ["docs/slow/recipe-guide"],
   rehearsals: ["verify/rehearsal/slow/damaged-backups"],
   safety: within("failover/slow/", "safety", "simulation"),
+  "planted bugs": ["failover/simulation/slow/planted-bugs"],
   "failover on user data": within("failover/histories/slow/", "mariadb", "postgresql"),
 };
 
@@ -102,6 +103,7 @@ const SIDE_BY_SIDE = [
     "engines/postgresql/slow/versions",
     "failover/slow/simulation",
     "failover/simulation/",
+    "failover/simulation/slow/",
     "released/slow/commands",
     "released/slow/flags",
     "engines/redis/slow/",

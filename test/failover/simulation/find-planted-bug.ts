@@ -1,13 +1,13 @@
-// Plants a bug while the source is loaded, and exits with 0 if the simulation finds it: find-planted-bug.ts NAME [FIRST COUNT]
-// Without a range, every seed kept for the bug must find it. With one, the search ends at the first seed that does.
+// Plants a bug while the source is loaded, and exits with 0 if its incident finds it: find-planted-bug.ts NAME [COUNT]
+// Without COUNT, the seeds of CI run until one finds the bug. With it, that many seeds run, which shows how reliable the incident is.
 import { registerHooks } from "node:module";
+import { INCIDENTS } from "./incidents.ts";
 import { PLANTED_BUGS } from "./planted-bugs.ts";
 
-const [name = "", ...range] = process.argv.slice(2);
+const [name = "", count] = process.argv.slice(2);
 const bug = PLANTED_BUGS[name];
-const [first, count] = range.map(Number);
-if (bug === undefined || ![0, 2].includes(range.length) || !range.every((each) => /^[1-9]\d*$/.test(each)))
-  throw new RangeError(`usage: find-planted-bug.ts ${Object.keys(PLANTED_BUGS).join("|")} [FIRST COUNT]`);
+if (bug === undefined || !/^[1-9]\d*$/.test(count ?? "1"))
+  throw new RangeError(`usage: find-planted-bug.ts ${Object.keys(PLANTED_BUGS).join("|")} [COUNT]`);
 
 const pendingEdits = new Set(bug.edits);
 registerHooks({
@@ -27,15 +27,12 @@ registerHooks({
 const { simulate } = await import("./simulate.ts");
 for (const [file, text] of pendingEdits) throw new RangeError(`"${text}" must occur once in src/${file}`);
 
-async function finds(seed: number): Promise<boolean> {
-  const { violation } = await simulate(seed);
-  if (violation !== null) console.log(`seed ${seed}: ${violation.rule}: ${violation.detail}`);
-  return violation !== null;
+let isFound = false;
+for (let seed = 1; seed <= Number(count ?? INCIDENTS[bug.incident].seedCount); seed += 1) {
+  const { violation } = await simulate(seed, bug.incident);
+  console.log(`seed ${seed}: ${violation === null ? "missed" : `${violation.rule}: ${violation.detail}`}`);
+  // An incident that no longer reaches its corner crashes, which finds nothing.
+  isFound ||= violation !== null && violation.rule !== "crash";
+  if (isFound && count === undefined) break;
 }
-
-let isFound = first === undefined && bug.seeds.length > 0;
-if (first === undefined || count === undefined)
-  for (const seed of bug.seeds) isFound = (await finds(seed)) && isFound;
-else for (let seed = first; seed < first + count && !isFound; seed += 1) isFound = await finds(seed);
-if (!isFound) console.log(`${name} was missed`);
 process.exitCode = isFound ? 0 : 1;

@@ -1,7 +1,8 @@
 // Chooses faults and commands, their targets and their timing. Many strike just after a step of the protocol, at the site
 // that took it, because races hide there. A run is either a random mix, or one incident whose recovery is disturbed.
+import type { EpochRecord } from "../../../src/core/failover/epoch-records.ts";
 import { type Cluster, type Site } from "./cluster.ts";
-import { raftAt } from "./fakes/store-server.ts";
+import { raftAt, storeServerAt } from "./fakes/store-server.ts";
 import { type FaultName, FAULTS, type Heal, SITE_FAULTS } from "./faults.ts";
 import type { Operator, Request } from "./operator.ts";
 import type { Oracle } from "./oracle.ts";
@@ -30,6 +31,26 @@ export interface Injection {
   readonly undisturbedFailover: Promise<number> | null;
 }
 
+/** What a fixed incident (incidents.ts) can do. */
+export interface Stage {
+  /** The fault lasts until the result is called, or the run heals it. */
+  readonly fail: (name: FaultName, site: string | null | undefined) => Heal;
+  readonly command: (request: Request) => void;
+  /** Waits for the next milestone of that kind, and throws if none comes. */
+  readonly reach: (kind: RegExp) => Promise<void>;
+  readonly epoch: () => Partial<EpochRecord>;
+  readonly sleep: (ms: number) => Promise<void>;
+}
+
+/** The record of the highest epoch in any running member of the store. */
+export const latestEpoch = ({ sites }: Cluster): Partial<EpochRecord> =>
+  sites
+    .flatMap(({ machine }) => storeServerAt(machine)?.entries.get("state/epoch") ?? [])
+    .map((entry) => ({ revision: entry.revision, record: JSON.parse(entry.value) as EpochRecord }))
+    .toSorted((a, b) => a.record.epoch - b.record.epoch || a.revision - b.revision)
+    .at(-1)?.record ?? {};
+
+const MILESTONE_MAX_MS = 30_000;
 const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
 const SITE_FAULT_NAMES = Object.keys(SITE_FAULTS) as FaultName[];
 const LASTING_FAULT_NAMES: readonly FaultName[] = [...SITE_FAULT_NAMES, "paused database", "paused agent"];
@@ -46,7 +67,7 @@ const RECOVERY_STAGES = [
 /** Resolves when only the lasting faults are left. */
 export async function injectFaults(
   { cluster, oracle, operator, sleep, nextMilestone }: NemesisOptions,
-  style: "mix" | "incident",
+  style: "mix" | "incident" | ((stage: Stage) => Promise<void>),
 ): Promise<Injection> {
   const { world, sites, scenario } = cluster;
   const { random } = world;
@@ -61,7 +82,7 @@ export async function injectFaults(
         raftAt(machine) !== undefined && raftAt(machine)?.leader() === raftAt(machine)?.files.id,
     );
 
-  function inject(name: FaultName, site: Site, isLasting: boolean, minMs = 0): void {
+  function inject(name: FaultName, site: Site, isLasting: boolean, minMs = 0): Heal {
     world.trace("fault", `${name} at ${site.name}${isLasting ? ", lasting" : ""}`);
     let end: Heal | null = FAULTS[name](site, cluster);
     const heal = () => {
@@ -71,14 +92,15 @@ export async function injectFaults(
     };
     faults.push({ name, site, isLasting, heal });
     if (!isLasting) healed.push(sleep(minMs + random.below(random.pick([700, 2_500, 6_000]))).then(heal));
+    return heal;
   }
 
-  function injectAny(site: Site, lastingShare: number): void {
+  function injectAny(site: Site, lastingShare: number): Heal {
     if (random.next() < lastingShare) return inject(random.pick(LASTING_FAULT_NAMES), site, true);
     const name = random.pick(random.below(3) === 0 ? SITE_FAULT_NAMES : FAULT_NAMES);
     // No plan promises to survive the loss of two disks, or of one together with the store's only voter.
     const mayLoseDisk = scenario.layout !== "two sites" && faults.every((each) => each.name !== "lost disk");
-    inject(name === "lost disk" && !mayLoseDisk ? "power loss" : name, site, false);
+    return inject(name === "lost disk" && !mayLoseDisk ? "power loss" : name, site, false);
   }
 
   function chooseRequest(): Request {
@@ -157,7 +179,37 @@ export async function injectFaults(
     for (const site of sites) if (site !== survivor) inject("power loss", site, true);
   }
 
-  if (style === "mix") await injectMix();
+  async function playIncident(play: (stage: Stage) => Promise<void>): Promise<void> {
+    await sleep(random.below(1_000));
+    await play({
+      fail(name, siteName) {
+        const site = sites.find((each) => each.name === siteName);
+        if (site === undefined) throw new RangeError(`the incident names no site of the plan: ${siteName}`);
+        undisturbedFailover = null;
+        const heal = inject(name, site, true);
+        const index = faults.length - 1;
+        return () => {
+          undisturbedFailover = null;
+          faults[index] = { name, site, isLasting: false, heal };
+          heal();
+        };
+      },
+      command(request) {
+        const exitCode = operator.run(request);
+        const isOnlyCommand = operator.requests.length === 1;
+        undisturbedFailover = isOnlyCommand && request.allowDataLoss === true ? exitCode : null;
+      },
+      async reach(kind) {
+        if ((await nextMilestone(MILESTONE_MAX_MS, kind)) === null)
+          throw new Error(`the incident did not reach ${kind} within ${MILESTONE_MAX_MS} ms`);
+      },
+      epoch: () => latestEpoch(cluster),
+      sleep,
+    });
+  }
+
+  if (typeof style === "function") await playIncident(style);
+  else if (style === "mix") await injectMix();
   // The more sites return, the more their joins can interfere.
   else if (random.below(12) < sites.length - 1) injectDisaster();
   else await injectIncident();

@@ -1,7 +1,9 @@
-// Bugs that Outlast once had, each as a change to today's source, with a seed that finds it. simulation.test.ts runs those
-// seeds on the unchanged source, and find-planted-bug.ts shows that they still find their bugs.
+// Bugs that Outlast once had, each as a change to today's source, with the incident that finds it. simulation.test.ts runs the
+// incidents on the unchanged source, and slow/planted-bugs.test.ts shows that they still find their bugs.
+import type { IncidentName } from "./incidents.ts";
+
 export interface PlantedBug {
-  readonly seeds: readonly number[];
+  readonly incident: IncidentName;
   /** Each text must occur once in its file, which is relative to `src/`. */
   readonly edits: readonly (readonly [file: string, text: string, replacement: string])[];
 }
@@ -11,7 +13,7 @@ const FAILOVER_STEPS = "failover/agent/workflow/failover-steps.ts";
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   /** `failover --depose-primary` always lost to the renewals of a distant primary. */
   "endless-deposition": {
-    seeds: [46, 74, 86],
+    incident: "distant-deposition",
     edits: [
       ["failover/state-machine/decide.ts", "mustYieldLease(state)", "false"],
       [FAILOVER_STEPS, "await isPrimaryServing(decisions.state, clock, signal)", "false"],
@@ -19,7 +21,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** With two data sites, nobody finished a switchover whose target was silent. */
   "orphaned-switchover": {
-    seeds: [82],
+    incident: "target-lost-in-switchover",
     edits: [
       [
         "failover/state-machine/workflows/orphaned-step.ts",
@@ -30,62 +32,62 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   /** The restart of a failover always lost to the renewals of its distant leader. */
   "endless-restart": {
-    seeds: [127],
+    incident: "distant-restart",
     edits: [["failover/state-machine/workflows/yield-lease.ts", 'epochRecord.phase === "sealing"', "false"]],
   },
   /** A failover waited ten minutes for a standby whose database hung. */
   "hung-standby": {
-    seeds: [189, 323],
+    incident: "distant-restart",
     edits: [["failover/agent/workflow/lost-sites.ts", "observed.isSilent === true", "false"]],
   },
   /** A failover waited ten minutes for a chosen primary whose database hung. */
   "hung-promotion": {
-    seeds: [165],
+    incident: "successor-hangs-in-promotion",
     edits: [["failover/agent/workflow/lost-sites.ts", "broken.includes(primary)", "false"]],
   },
   /** A coordinator that returned with an empty disk named itself by its old seal, and kept the lease for ever. */
   "emptied-coordinator": {
-    seeds: [314],
+    incident: "coordinator-loses-disk",
     edits: [["failover/state-machine/reverted.ts", '!== "named")', '!== "named" || member.role === "down")']],
   },
   /** A switchover waited an hour for the checkpoint of a database that hung, and blocked the failover. */
   "hung-checkpoint": {
-    seeds: [198],
+    incident: "primary-hangs-in-switchover",
     edits: [["failover/agent/workflow/step-performers.ts", "holder.lastCommitAtMs !== null", "false"]],
   },
   /** A primary that hung before its first test commit kept its lease. */
   "hung-at-opening": {
-    seeds: [93],
+    incident: "successor-hangs-at-opening",
     edits: [["failover/agent/member/commit-probe.ts", "holder.lastCommitAtMs === null", "false"]],
   },
   /** A partitioned agent reported for ever that an ended workflow was running. */
   "outdated-progress": {
-    seeds: [554],
+    incident: "reporter-isolated-in-switchover",
     edits: [["failover/agent/workflow/requests.ts", "const running = isCurrent", "const running = true"]],
   },
   /** A failover began although no site had a log of the last epoch, and promoted none. */
   "earlier-log": {
-    seeds: [508],
+    incident: "epoch-destroyed",
     edits: [[FAILOVER_STEPS, "assessment.lacksEpoch === true", "false"]],
   },
   /** Two agents took a slow step over from each other for ever (b7769385). */
   "discarded-step": {
-    seeds: [105],
+    incident: "loss-accepted-before-hang-is-noticed",
     edits: [["failover/agent/workflow/driver.ts", "workflow = afterTakeover(workflow, step);", ""]],
   },
   /** A failover that accepted a loss took an automatic epoch for its own (f6948375). */
   "foreign-epoch": {
-    seeds: [301],
+    incident: "loss-accepted-early",
     edits: [[FAILOVER_STEPS, 'return !complete && epochRecord?.phase === "sealing"', "return false"]],
   },
   /** A rewind from a source that hangs outlasted the failover (30d9e5a5). */
   "endless-rewind": {
-    seeds: [579],
+    incident: "source-lost-in-rewind",
     edits: [["failover/agent/standby/rewrite-data.ts", "hasNewerEpoch,", "() => false,"]],
   },
   /** Two sites joined a store of two voters at once, and took its quorum (2f23e0ae). */
   "concurrent-joins": {
-    seeds: [11],
+    incident: "four-sites-return",
     edits: [["engines/etcd/cluster/membership.ts", ".length <= siteCount / 2", ".length === 1"]],
   },
 };

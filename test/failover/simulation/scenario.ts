@@ -19,9 +19,13 @@ const DISTANCES = {
   intercontinental: (a: number, b: number) => [150, 200, 300][(a + b - 1) % 3] ?? 0,
 } as const;
 
-export interface Scenario {
+export interface Setup {
   readonly layout: keyof typeof LAYOUTS;
   readonly distance: keyof typeof DISTANCES;
+  readonly strategy: Readonly<Record<string, unknown>>;
+}
+
+export interface Scenario extends Omit<Setup, "strategy"> {
   readonly plan: Plan<FailoverStrategy>;
   readonly description: string;
   /** The run includes a routine operation, and the database has settings to manage. */
@@ -52,7 +56,7 @@ function chooseStrategy(random: Random, layout: Scenario["layout"]): Record<stri
   };
 }
 
-export function chooseScenario(random: Random, seed: number): Scenario {
+export function chooseSetup(random: Random): Setup {
   const layout = random.pick<Scenario["layout"]>([
     ...Array.from({ length: 5 }, () => "three sites" as const),
     "five sites",
@@ -69,13 +73,16 @@ export function chooseScenario(random: Random, seed: number): Scenario {
     "one far site",
     "intercontinental",
   ]);
+  return { layout, distance, strategy: chooseStrategy(random, layout) };
+}
+
+export function scenarioOf({ layout, distance, strategy }: Setup, hasOperation: boolean): Scenario {
   const { siteCount, hasWitness } = LAYOUTS[layout];
   const names = SITE_NAMES.slice(0, siteCount);
   const roundTripMs = (a: string, b: string) => {
     const indexes = [names.indexOf(a), names.indexOf(b)];
     return DISTANCES[distance](Math.min(...indexes), Math.max(...indexes), siteCount);
   };
-  const strategy = chooseStrategy(random, layout);
   const spec = {
     sites: names.map((name, index) => ({
       name,
@@ -107,5 +114,5 @@ export function chooseScenario(random: Random, seed: number): Scenario {
   if ("errors" in parsed) throw new Error(`the simulated plan is invalid: ${JSON.stringify(parsed.errors)}`);
   const description = `${layout}, ${distance}, ${JSON.stringify(strategy)}`;
   const plan = parsed.plan as Plan<FailoverStrategy>;
-  return { layout, distance, plan, description, hasOperation: seed % 10 === 0, roundTripMs };
+  return { layout, distance, plan, description, hasOperation, roundTripMs };
 }

@@ -13,14 +13,22 @@ import { settingsAt } from "./fakes/configuration.ts";
 import { databaseAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { storeServerAt } from "./fakes/store-server.ts";
-import { FAULTS, SITE_FAULTS } from "./faults.ts";
-import { type InjectedFault, injectFaults, type Injection, type NemesisOptions } from "./nemesis.ts";
+import { SITE_FAULTS } from "./faults.ts";
+import { type Incident, type IncidentName, INCIDENTS } from "./incidents.ts";
+import {
+  type InjectedFault,
+  injectFaults,
+  type Injection,
+  latestEpoch,
+  type NemesisOptions,
+} from "./nemesis.ts";
 import { newOperator, REFUSED } from "./operator.ts";
 import { newOracle, type Violate } from "./oracle.ts";
-import { chooseScenario, type Scenario } from "./scenario.ts";
+import { chooseSetup, type Scenario, scenarioOf } from "./scenario.ts";
 
 export interface SimulationResult {
   readonly seed: number;
+  readonly incidentName: IncidentName | undefined;
   readonly scenario: Scenario;
   readonly violation: { readonly rule: string; readonly detail: string } | null;
   readonly trace: readonly string[];
@@ -45,8 +53,6 @@ const OPERATION_MAX_MS = 300_000;
 const PATIENCE_MS = 8_000;
 /** An accepted loss first waits 10 s for the logs of silent standbys. */
 const REFUSAL_MAX_MS = 20_000;
-/** Random faults rarely destroy an epoch, so this seed, whose primary may commit alone, does it on purpose. */
-const LOST_EPOCH_SEED = 508;
 const WRITE_GAP_MAX_MS = 1_500;
 
 const nowMsOf = ({ cluster }: Run): number => cluster.world.time.nowMs();
@@ -251,13 +257,7 @@ async function recover(run: Run, faults: readonly InjectedFault[]): Promise<void
 /** No site may be promoted if the last epoch's log is gone, so the run ends with a refusal instead of service. */
 async function expectRefusal(run: Run): Promise<void> {
   const { cluster, operator } = run;
-  const lastEpoch = () =>
-    Math.max(
-      ...cluster.sites.map(({ machine }) => {
-        const entry = storeServerAt(machine)?.entries.get("state/epoch");
-        return (JSON.parse(entry?.value ?? "{}") as Partial<EpochRecord>).epoch ?? 0;
-      }),
-    );
+  const lastEpoch = () => latestEpoch(cluster).epoch;
   const [epoch, sinceMs] = [lastEpoch(), nowMsOf(run)];
   const exitCode = await operator.run({ kind: "failover", allowDataLoss: true });
   const isPrompt = nowMsOf(run) - sinceMs <= REFUSAL_MAX_MS;
@@ -268,24 +268,12 @@ async function expectRefusal(run: Run): Promise<void> {
   operator.checkRefusals();
 }
 
-/** The primary is off while its successor serves and loses its disk. */
-async function loseEpoch(run: Run): Promise<void> {
-  const { openings } = run.oracle;
-  const powerOn = openings[0]?.site.powerOff();
-  await holdsWithin(run, SERVES_WITHIN_MS, () => openings.length > 1);
-  if (openings[1] !== undefined) FAULTS["lost disk"](openings[1].site)();
-  powerOn?.();
-  await run.sleep(PATIENCE_MS);
-  if (!run.oracle.isEpochLost()) run.violate("no refusal", "the seed no longer destroys an epoch");
-}
-
-async function runPhases(run: Run, seed: number): Promise<void> {
+async function runPhases(run: Run, seed: number, incident: Incident | undefined): Promise<void> {
   const { cluster, oracle, operator } = run;
   const { random, trace } = cluster.world;
   await expectService(run, "after the first start");
   await expectHealth(run, "after the first start");
-  if (seed === LOST_EPOCH_SEED) return await loseEpoch(run).then(() => expectRefusal(run));
-  const style = seed % 2 === 0 ? "mix" : "incident";
+  const style = incident?.play ?? (seed % 2 === 0 ? "mix" : "incident");
   const expectOperationToEnd = cluster.scenario.hasOperation ? beginOperation(run) : null;
   if (style === "mix" && random.below(8) === 0) {
     await expectOperationToEnd?.(true);
@@ -314,13 +302,12 @@ async function runPhases(run: Run, seed: number): Promise<void> {
   operator.checkRefusals();
 }
 
-export const scenarioOf = (seed: number): Scenario => chooseScenario(seededRandom(seed), seed);
-
 /** Runs must not overlap in one process, because an unhandled rejection is attributed to the current one. */
-export async function simulate(seed: number): Promise<SimulationResult> {
+export async function simulate(seed: number, incidentName?: IncidentName): Promise<SimulationResult> {
   const time = startVirtualTime();
   const random = seededRandom(seed);
-  const scenario = chooseScenario(random, seed);
+  const incident = incidentName && INCIDENTS[incidentName];
+  const scenario = scenarioOf(incident ?? chooseSetup(random), incident === undefined && seed % 10 === 0);
   const trace = [`seed ${seed}: ${scenario.description}`];
   const ended = Promise.withResolvers<SimulationResult["violation"]>();
   let onMilestone: ((site: string, message: string) => void) | null = null;
@@ -363,15 +350,17 @@ export async function simulate(seed: number): Promise<SimulationResult> {
 
   process.on("unhandledRejection", onCrash);
   const operator = newOperator(cluster, oracle, violate);
-  runPhases({ cluster, oracle, operator, violate, nextMilestone, sleep: clockOn(time).sleep }, seed).then(
-    () => ended.resolve(null),
-    onCrash,
-  );
+  runPhases(
+    { cluster, oracle, operator, violate, nextMilestone, sleep: clockOn(time).sleep },
+    seed,
+    incident,
+  ).then(() => ended.resolve(null), onCrash);
   const violation = await ended.promise;
   time.stop();
   process.off("unhandledRejection", onCrash);
   return {
     seed,
+    incidentName,
     scenario,
     violation,
     trace,
@@ -383,9 +372,15 @@ export async function simulate(seed: number): Promise<SimulationResult> {
 
 const TRACE_END_LINES = 60;
 
-export const describeViolation = ({ seed, scenario, violation, trace }: SimulationResult): string =>
+export const describeViolation = ({
+  seed,
+  incidentName,
+  scenario,
+  violation,
+  trace,
+}: SimulationResult): string =>
   [
     `seed ${seed} (${scenario.description}): ${violation?.rule}: ${violation?.detail}`,
     ...trace.slice(-TRACE_END_LINES),
-    `replay: sh scripts/run-node test/failover/simulation/replay.ts ${seed}`,
+    `replay: sh scripts/run-node test/failover/simulation/replay.ts ${seed} ${incidentName ?? ""}`.trimEnd(),
   ].join("\n");

@@ -3,19 +3,21 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { usePlainAbortSignals } from "./fakes/abort.ts";
-import { PLANTED_BUGS } from "./planted-bugs.ts";
+import { type IncidentName, INCIDENTS } from "./incidents.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
-const SEEDS = new Set([
-  ...Array.from({ length: 30 }, (_, index) => index + 1),
-  ...Object.values(PLANTED_BUGS).flatMap(({ seeds }) => seeds),
-]);
+const RANDOM_SEED_COUNT = 30;
 
-for (const seed of SEEDS)
-  test(`seed ${seed} violates neither safety nor liveness`, async () => {
-    const result = await simulate(seed);
-    assert.equal(result.violation, null, describeViolation(result));
-  });
+function testSeeds(count: number, incidentName?: IncidentName): void {
+  for (let seed = 1; seed <= count; seed += 1)
+    test(`${incidentName ?? "random"} seed ${seed} violates neither safety nor liveness`, async () => {
+      const result = await simulate(seed, incidentName);
+      assert.equal(result.violation, null, describeViolation(result));
+    });
+}
+
+testSeeds(RANDOM_SEED_COUNT);
+for (const [name, { seedCount }] of Object.entries(INCIDENTS)) testSeeds(seedCount, name as IncidentName);
 
 test("a seed gives the same trace every time, and another seed a different one", async () => {
   const traceOf = async (seed: number) => (await simulate(seed)).trace.join("\n");

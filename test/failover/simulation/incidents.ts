@@ -1,0 +1,154 @@
+// Incidents that fix a run's plan, faults and commands. The seed still chooses all timing. Any change to the agent changes what a
+// random seed does, whereas an incident keeps leading to the same corner of the protocol.
+import type { Stage } from "./nemesis.ts";
+import type { Setup } from "./scenario.ts";
+
+export interface Incident extends Setup {
+  /** CI runs the seeds from 1 to this. A race needs more than one. */
+  readonly seedCount: number;
+  /** Begins when the cluster is healthy, with paris as the primary. */
+  play(stage: Stage): Promise<void>;
+}
+
+const BLOCKING = { mode: "synchronous", acknowledgements: 1, whenReplicaLost: "block", trigger: "automatic" };
+const MANUAL = { mode: "asynchronous", trigger: "human" };
+const THREE_SITES = { layout: "three sites", distance: "near", strategy: BLOCKING, seedCount: 1 } as const;
+const WITNESS = { ...THREE_SITES, layout: "two sites and a witness" } as const;
+
+const SEALING = /"phase":"sealing"/;
+const NAMED = /"phase":"named"/;
+const ACCEPT_LOSS = { kind: "failover", allowDataLoss: true, to: "frankfurt" } as const;
+
+export const INCIDENTS = {
+  "distant-deposition": {
+    ...THREE_SITES,
+    distance: "160 ms",
+    async play({ command, sleep }) {
+      command({ kind: "failover", deposePrimary: true, to: "frankfurt" });
+      await sleep(1_500);
+    },
+  },
+  "target-lost-in-switchover": {
+    ...WITNESS,
+    async play({ command, fail, reach }) {
+      command({ kind: "switchover", to: "frankfurt" });
+      await reach(SEALING);
+      fail("power loss", "frankfurt");
+    },
+  },
+  "primary-hangs-in-switchover": {
+    ...THREE_SITES,
+    strategy: MANUAL,
+    async play({ command, fail, reach }) {
+      command({ kind: "switchover", to: "frankfurt" });
+      await reach(/^workflow-asked/);
+      fail("paused database", "paris");
+    },
+  },
+  "reporter-isolated-in-switchover": {
+    ...THREE_SITES,
+    async play({ command, fail, reach }) {
+      command({ kind: "switchover", to: "frankfurt" });
+      await reach(SEALING);
+      fail("isolation", "paris");
+    },
+  },
+  "loss-accepted-early": {
+    ...THREE_SITES,
+    strategy: { ...BLOCKING, tolerance: "2s" },
+    async play({ command, fail, sleep }) {
+      fail("paused agent", "paris");
+      fail("paused agent", "london");
+      await sleep(500);
+      command(ACCEPT_LOSS);
+    },
+  },
+  "loss-accepted-before-hang-is-noticed": {
+    ...THREE_SITES,
+    async play({ command, fail }) {
+      fail("paused agent", "paris");
+      fail("paused database", "london");
+      command(ACCEPT_LOSS);
+    },
+  },
+  "distant-restart": {
+    ...THREE_SITES,
+    distance: "intercontinental",
+    async play({ command, fail, reach }) {
+      fail("power loss", "paris");
+      fail("paused database", "london");
+      await reach(SEALING);
+      command(ACCEPT_LOSS);
+    },
+  },
+  "successor-hangs-in-promotion": {
+    ...THREE_SITES,
+    strategy: MANUAL,
+    async play({ command, epoch, fail, reach, sleep }) {
+      fail("power loss", "paris");
+      await sleep(3_000);
+      command(ACCEPT_LOSS);
+      await reach(NAMED);
+      fail("paused database", epoch().primary);
+    },
+  },
+  "successor-hangs-at-opening": {
+    ...THREE_SITES,
+    seedCount: 4,
+    async play({ epoch, fail, reach, sleep }) {
+      const heal = fail("paused agent", "paris");
+      await reach(/^fence-opened/);
+      fail("paused database", epoch().primary);
+      await sleep(1_000);
+      heal();
+    },
+  },
+  "source-lost-in-rewind": {
+    ...THREE_SITES,
+    async play({ epoch, fail, reach }) {
+      const heal = fail("paused database", "paris");
+      await reach(/^fence-opened/);
+      heal();
+      await reach(/is the source of a rewind/);
+      fail("isolation", epoch().primary);
+    },
+  },
+  "coordinator-loses-disk": {
+    ...THREE_SITES,
+    async play({ fail, reach, sleep }) {
+      const resumeParis = fail("paused agent", "paris");
+      const resumeLondon = fail("paused agent", "london");
+      await reach(/"action":"seal"/);
+      await sleep(100);
+      fail("lost disk", "frankfurt")();
+      await reach(SEALING);
+      resumeLondon();
+      await sleep(3_000);
+      resumeParis();
+    },
+  },
+  /** The primary is off while its successor commits alone, and then loses its disk. */
+  "epoch-destroyed": {
+    ...WITNESS,
+    strategy: { ...BLOCKING, whenReplicaLost: "continue" },
+    async play({ fail, reach, sleep }) {
+      const powerOn = fail("power loss", "paris");
+      await reach(/^fence-opened/);
+      await sleep(500);
+      fail("lost disk", "frankfurt")();
+      powerOn();
+      await sleep(8_000);
+    },
+  },
+  "four-sites-return": {
+    ...THREE_SITES,
+    layout: "five sites",
+    distance: "160 ms",
+    seedCount: 3,
+    async play({ fail }) {
+      for (const site of ["paris", "london", "madrid", "oslo"]) fail("power loss", site);
+    },
+  },
+} as const satisfies Record<string, Incident>;
+
+export type IncidentName = keyof typeof INCIDENTS;
