@@ -100,6 +100,21 @@ test("a failover fails if the healthy primary that it was to replace serves agai
   );
 });
 
+test("the outcome of a command that a forced recovery cancelled is unknown", async (t) => {
+  t.after(() => (ended = DONE));
+  const cancelled = { ...DONE, ended: "cancelled", endedBecause: "paris was declared lost" };
+  const operation = { ...cancelled, kind: "restart", summary: "restart", by: "ada", changed: false };
+  for (const [command, response] of [
+    ["pause", { ...cancelled, kind: "pause" }],
+    ["restart", operation],
+  ] as const) {
+    ended = response;
+    const { code, stderr } = await outlast(command);
+    assert.match(stderr, /OUTCOME_UNKNOWN paris was declared lost/);
+    assert.equal(code, 5);
+  }
+});
+
 test("an agent older than 0.1.0 gets no request, and the status names it", async (t) => {
   t.after(() => (primaryStatus = healthy));
   primaryStatus = { ...healthy, clientPath: undefined };

@@ -68,6 +68,8 @@ export async function requestAndFollowOperation(
   }
   if (current.ended === "done") return;
   const what = current.endedBecause ?? current.ended;
+  // A rebuild of the store cancels an operation in a copy of its record, which may lack the last steps.
+  if (current.ended === "cancelled") throw outcomeUnknownError(what, current.summary);
   throw current.changed
     ? agentClientError("OPERATION_FAILED", what, current.summary, remedy, 1)
     : agentClientError(

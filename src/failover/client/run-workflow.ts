@@ -84,7 +84,8 @@ export async function requestAndFollowWorkflow(
         "remove the cause, then check 'outlast status'",
         1,
       );
-    if (current.ended !== null && current.mayHaveChanged === true)
+    // A rebuild of the store cancels a workflow in a copy of its record, which may lack the last steps.
+    if (current.ended === "cancelled" || (current.ended !== null && current.mayHaveChanged === true))
       throw outcomeUnknownError(current.endedBecause ?? current.ended, `step ${printedCount + 1}`);
     if (current.ended !== null)
       throw agentClientError(

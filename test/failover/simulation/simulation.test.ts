@@ -6,18 +6,21 @@ import { usePlainAbortSignals } from "./fakes/abort.ts";
 import { type IncidentName, INCIDENTS } from "./incidents.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
-const RANDOM_SEED_COUNT = 30;
+const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
+/** These found a bug in a long run. */
+const KEPT_SEEDS = [1998];
 
-function testSeeds(count: number, incidentName?: IncidentName): void {
-  for (let seed = 1; seed <= count; seed += 1)
+function testSeeds(seeds: readonly number[], incidentName?: IncidentName): void {
+  for (const seed of seeds)
     test(`${incidentName ?? "random"} seed ${seed} violates neither safety nor liveness`, async () => {
       const result = await simulate(seed, incidentName);
       assert.equal(result.violation, null, describeViolation(result));
     });
 }
 
-testSeeds(RANDOM_SEED_COUNT);
-for (const [name, { seedCount }] of Object.entries(INCIDENTS)) testSeeds(seedCount, name as IncidentName);
+testSeeds([...firstSeeds(30), ...KEPT_SEEDS]);
+for (const [name, { seedCount }] of Object.entries(INCIDENTS))
+  testSeeds(firstSeeds(seedCount), name as IncidentName);
 
 test("a seed gives the same trace every time, and another seed a different one", async () => {
   const traceOf = async (seed: number) => (await simulate(seed)).trace.join("\n");
