@@ -312,7 +312,7 @@ export const FAILOVER_ERRORS = {
   SETTING_DIFFERS: {
     exitCodes: [],
     meaning:
-      "A setting made with 'outlast config set' was later changed on one site, for example by ALTER SYSTEM. Outlast does not undo that change.",
+      "A setting made with 'outlast config set' was later changed on one site, for example by ALTER SYSTEM. Outlast does not undo that change. It is also reported if a forced recovery lost the record of a change that this site has applied.",
     remedy: "Run 'outlast config set' or 'outlast config unset' for that setting again.",
   },
   SETTING_NOT_APPLIED: {

@@ -31,6 +31,7 @@ export interface Operator {
   operate(kind: "restart" | "config"): Promise<number>;
   /** `outlast failover --to SURVIVOR --lost LOST --allow-data-loss`. */
   declareLost(survivor: string, lost: readonly string[]): Promise<number>;
+  hasDeclaredLost(): boolean;
   status(): Promise<WorkloadStatus>;
   checkHistory(): Promise<void>;
   /** Every request so far. */
@@ -55,6 +56,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
   const refused = new Map<string, string>();
   let commandCount = 0;
   let lastError = "";
+  let hasDeclaredLost = false;
 
   async function command(
     description: string,
@@ -137,6 +139,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
     command(`failover --to ${survivor} --lost ${lost.join()}`, true, survivor, async (session) => {
       const [agent] = agentsToContact(plan, survivor, undefined);
       if (agent === undefined) throw new RangeError(`no site ${survivor}`);
+      hasDeclaredLost = true;
       const isTwoSites = hasSingleVoter(plan);
       const declaration = isTwoSites
         ? { lost: lost.join(), allowDataLoss: true }
@@ -165,6 +168,7 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
     run,
     operate,
     declareLost,
+    hasDeclaredLost: () => hasDeclaredLost,
     requests,
     lastError: () => lastError,
     running: () => [...running].filter((label) => !label.startsWith(OPERATION)),

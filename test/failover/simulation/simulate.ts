@@ -154,13 +154,19 @@ function beginOperation(run: Run): (isUndisturbed: boolean) => Promise<void> {
   const sitesAgree = () =>
     new Set(sites.flatMap(({ isWitness, machine }) => (isWitness ? [] : JSON.stringify(settingsAt(machine)))))
       .size === 1;
+  const reportsDifference = async () =>
+    (await run.operator.status()).sites.some(({ problems }) =>
+      problems.some(({ code }) => code === "SETTING_DIFFERS"),
+    );
   return async (isUndisturbed) => {
     if (!(await holdsWithin(run, OPERATION_MAX_MS, hasEnded)))
       run.violate("command hangs", `an operation did not end within ${OPERATION_MAX_MS} ms`);
     if (isUndisturbed && exitCode !== 0)
       run.violate("operation fails", `without a fault, it exited with ${exitCode}`);
-    if (!(await holdsWithin(run, HEALTHY_WITHIN_MS, sitesAgree)))
-      run.violate("settings differ", "a change has reached only some of the sites");
+    if (await holdsWithin(run, HEALTHY_WITHIN_MS, sitesAgree)) return;
+    // A rebuilt store may lack the change. The status must then say so, and its remedy must work.
+    if (run.operator.hasDeclaredLost() && (await reportsDifference())) await run.operator.operate("config");
+    if (!sitesAgree()) run.violate("settings differ", "a change has reached only some of the sites");
   };
 }
 

@@ -47,7 +47,7 @@ const EXPIRED_MS = 30 * 60_000;
 export function startOperationRunner(options: OperationRunnerOptions): OperationRunner {
   const { site, decisions, clock, log, signal } = options;
   const store = startOperationStore(options.storeClient, `${site}/operations`, clock.wall);
-  const settings = startSiteSettings(options, store, () => stored?.settings ?? {});
+  const settings = startSiteSettings(options, store, () => stored?.settings ?? null);
   const rotatePassword = (timeoutSignal: AbortSignal) =>
     rotateEnginePassword({ storeClient: options.storeClient, author: `${site}/rotation` }, timeoutSignal);
   const beginOperation = startOperationRequests({ ...options, store });

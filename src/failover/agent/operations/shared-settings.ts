@@ -30,17 +30,28 @@ export type ApplySettings = () => Promise<string | null>;
 
 /** Setting name → id of the change that this site has applied. */
 const appliedChanges = z.record(z.string(), z.string());
+type AppliedChanges = z.infer<typeof appliedChanges>;
+
+const REPEAT_REMEDY = "run 'outlast config set' or 'outlast config unset' for it again";
+
+/** A forced recovery rebuilds the store from a copy, which may lack a change that some sites have applied and others have not. */
+function lostChangeProblems(site: string, settings: SharedSettings, applied: AppliedChanges): Problem[] {
+  const names = Object.keys(applied).filter((name) => settings[name] === undefined);
+  if (names.length === 0) return [];
+  const cause = `${site} has applied a change of ${names.join(", ")} that the rebuilt consensus store lacks, so other sites may not have it`;
+  return [warning("SETTING_DIFFERS", cause, REPEAT_REMEDY)];
+}
 
 export function startSharedSettings(
   options: SharedSettingsOptions,
-  latestSettings: () => SharedSettings,
+  /** Returns null until the store has been read. */
+  latestSettings: () => SharedSettings | null,
 ): ApplySettings {
   const { site, configuration, member, problems, log, signal } = options;
   const file = join(options.dataDirectory, "settings-applied.json");
   const oneAtATime = serialQueue();
 
-  async function apply(settings: SharedSettings): Promise<string | null> {
-    const applied = appliedChanges.parse(JSON.parse((await currentHost().readText(file)) ?? "{}"));
+  async function apply(settings: SharedSettings, applied: AppliedChanges): Promise<string | null> {
     const pendingChanges = Object.entries(settings).filter(([name, { change }]) => applied[name] !== change);
     if (pendingChanges.length === 0) return null;
     if (!(await member.hasData())) return "the site has no data directory yet";
@@ -61,8 +72,7 @@ export function startSharedSettings(
     const names = setEntries.filter(([name, { value }]) => written[name] !== value).map(([name]) => name);
     if (names.length === 0) return [];
     const cause = `${names.join(", ")} was changed on ${site} after 'outlast config set', for example by ALTER SYSTEM`;
-    const remedy = "run 'outlast config set' or 'outlast config unset' for it again";
-    return [warning("SETTING_DIFFERS", cause, remedy)];
+    return [warning("SETTING_DIFFERS", cause, REPEAT_REMEDY)];
   }
 
   const notApplied = (reason: string): Problem =>
@@ -75,13 +85,14 @@ export function startSharedSettings(
   return () =>
     oneAtATime(async () => {
       const settings = latestSettings();
-      if (Object.keys(settings).length === 0) return null;
+      if (settings === null) return null;
       try {
-        const reason = await apply(settings);
-        problems.report(
-          "settings",
-          reason === null ? await overrideProblems(settings) : [notApplied(reason)],
-        );
+        const applied = appliedChanges.parse(JSON.parse((await currentHost().readText(file)) ?? "{}"));
+        const reason = await apply(settings, applied);
+        problems.report("settings", [
+          ...(reason === null ? await overrideProblems(settings) : [notApplied(reason)]),
+          ...lostChangeProblems(site, settings, applied),
+        ]);
         return reason;
       } catch (cause) {
         // A full or failing disk is reported, and must not stop the agent.

@@ -21,7 +21,7 @@ const POLL_MS = 1_000;
 export function startSiteSettings(
   options: SiteSettingsOptions,
   store: OperationStore,
-  latest: () => SharedSettings,
+  latest: () => SharedSettings | null,
 ) {
   const { site, configuration, clock, signal } = options;
   const apply =
