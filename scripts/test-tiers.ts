@@ -90,7 +90,11 @@ export const filesOf = (tier: Tier): readonly string[] =>
   globSync(["src/**/*.test.ts", "test/**/*.test.ts"]).filter(BELONGS_TO[tier]).sort();
 
 /** Unit tests that need a process of their own. The other unit tests share one, because starting one takes longer than they do. */
-const OWN_PROCESS = within("src/", "platform/runtime/", "platform/linux/", "failover/fence/");
+const OWN_PROCESS = [
+  ...within("src/", "platform/runtime/", "platform/linux/", "failover/fence/"),
+  // These compute for ten seconds or more, and the shared process uses only one core.
+  ...within("src/", "checkers/history/columns/read-registers", "plan/design/choose", "verify/drills/findings."),
+];
 
 // In the next two lists, the longest matching prefix decides. A directory does not include its slow tests.
 
