@@ -93,7 +93,12 @@ export const filesOf = (tier: Tier): readonly string[] =>
 const OWN_PROCESS = [
   ...within("src/", "platform/runtime/", "platform/linux/", "failover/fence/"),
   // These compute for ten seconds or more, and the shared process uses only one core.
-  ...within("src/", "checkers/history/columns/read-registers", "plan/design/choose", "verify/drills/findings."),
+  ...within(
+    "src/",
+    "checkers/history/columns/read-registers",
+    "plan/design/choose",
+    "verify/drills/findings.",
+  ),
 ];
 
 // In the next two lists, the longest matching prefix decides. A directory does not include its slow tests.
