@@ -66,6 +66,31 @@ test("a log with a newer epoch than the copy shows that the lost site served tha
   assert.equal(entries.get("state/lease")?.["epoch"], 4);
 });
 
+test("an unfinished failover restarts beyond the epochs that the lost site may have begun alone", () => {
+  for (const phase of ["sealing", "named"]) {
+    const copiedEntries = [
+      ...copy.filter(({ key }) => key !== "state/epoch" && key !== "state/lease"),
+      entry("state/epoch", {
+        epoch: 4,
+        phase,
+        coordinator: "frankfurt",
+        primary: phase === "named" ? "paris" : null,
+      }),
+      entry("state/lease", { epoch: 4, holder: "paris", releasedTo: null }),
+    ];
+    const entries = seeded({ copiedEntries });
+    assert.deepEqual(entries.get("state/epoch"), {
+      epoch: 14,
+      phase: "sealing",
+      coordinator: "frankfurt",
+      primary: null,
+    });
+    assert.deepEqual(entries.get("state/lease"), { epoch: 14, holder: "frankfurt", releasedTo: null });
+    assert.deepEqual(entries.get("state/opened"), seeded().get("state/opened"));
+  }
+  assert.equal(seeded().get("state/epoch")?.["epoch"], 3);
+});
+
 test("the engine's password, which is not JSON, is kept as it is", () => {
   const password = { key: "engine/password", value: "9f3a0c" };
   const entries = seedEntriesFrom(

@@ -27,6 +27,10 @@ export interface SeedEntry {
 }
 
 const epochSchema = z.looseObject({ epoch: z.number() });
+const unfinishedEpochSchema = epochSchema.extend({
+  phase: z.enum(["sealing", "named"]),
+  coordinator: z.string(),
+});
 const leaseSchema = z.looseObject({ releasedTo: z.string().nullable() });
 const openedSchema = z.looseObject({ primary: z.string(), acknowledgements: z.number() });
 const controlSchema = z.looseObject({ workflow: z.string().nullable() });
@@ -42,6 +46,21 @@ export function epochInEntries(entries: readonly SeedEntry[]): number | null {
 export const synchronousSetIn = (entries: readonly SeedEntry[]): SynchronousSet | null =>
   parseClusterView({ storeId: "", revision: 0, entries: entries.map((entry) => ({ ...entry, revision: 0 })) })
     .opened?.value ?? null;
+
+/** The lost site may still run, and then restarts an unfinished failover by itself. It could never join a store that is behind those epochs. */
+const SKIPPED_EPOCHS = 10;
+
+/** If the copy shows an unfinished failover, returns the fields that restart it in a later epoch. */
+function restartedFailover(entries: readonly SeedEntry[]) {
+  const entry = entries.find(({ key }) => key === `${STATE_PREFIX}epoch`);
+  const record = entry && unfinishedEpochSchema.safeParse(JSON.parse(entry.value)).data;
+  if (record === undefined) return null;
+  const epoch = record.epoch + SKIPPED_EPOCHS;
+  return {
+    epoch: { epoch, phase: "sealing", primary: null },
+    lease: { epoch, holder: record.coordinator, releasedTo: null },
+  };
+}
 
 export interface SurvivingState {
   readonly copiedEntries: readonly SeedEntry[];
@@ -62,6 +81,7 @@ export function seedEntriesFrom(
 ): SeedEntry[] {
   const { lost: lostSite } = rebuild;
   const hasNewerLog = (epochInEntries(copiedEntries) ?? logEpoch) < logEpoch;
+  const restart = restartedFailover(copiedEntries);
   const rewriteValue = (key: string, value: string): string => {
     if (!key.startsWith(STATE_PREFIX)) return value; // not all values are JSON, such as the engine's password
     const stored: unknown = JSON.parse(value);
@@ -81,6 +101,10 @@ export function seedEntriesFrom(
         holder: lostSite,
         releasedTo: null,
       });
+    if (key === `${STATE_PREFIX}epoch` && restart !== null)
+      return JSON.stringify({ ...epochSchema.parse(stored), ...restart.epoch });
+    if (key === `${STATE_PREFIX}lease` && restart !== null)
+      return JSON.stringify({ ...leaseSchema.parse(stored), ...restart.lease });
     if (key === `${STATE_PREFIX}opened`) {
       const synchronousSet = openedSchema.parse(stored);
       if (hasNewerLog)
