@@ -25,6 +25,8 @@ const POLL_MS = 10;
 const IDLE_POLL_MS = 300;
 /** If the record is unchanged for this long, the coordinator is considered silent. */
 const SILENT_MS = 3_000;
+/** A suspended agent can only refuse to estimate a loss, so it lets every other agent finish that step first. */
+const SUSPENDED_DELAY_MS = 30_000;
 const AGENT_DOWN_MS = 10_000;
 const DOWN_PROBE_EVERY_MS = 1_000;
 /** How long a step is observed before it is checked for an obstacle, and the interval of further checks. */
@@ -103,7 +105,9 @@ export async function driveWorkflows(
     const stepSite = siteOfStep(step);
     if (stepSite !== null && sites.includes(stepSite)) return stepSite === site;
     if (record.request.coordinator === site || adoptedWorkflowId === record.id) return true;
-    const isCoordinatorSilent = clock.nowMs() - lastChange.sinceMs > SILENT_MS * (1 + sites.indexOf(site));
+    const wouldRefuse = step.kind === "judge-loss" && decisions.state().distrustReason !== null;
+    const waitMs = SILENT_MS * (1 + sites.indexOf(site)) + (wouldRefuse ? SUSPENDED_DELAY_MS : 0);
+    const isCoordinatorSilent = clock.nowMs() - lastChange.sinceMs > waitMs;
     if (isCoordinatorSilent) adoptedWorkflowId = record.id;
     return isCoordinatorSilent;
   }
