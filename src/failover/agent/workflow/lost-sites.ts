@@ -5,10 +5,12 @@ import { formatPlural } from "../../../core/text/quantities.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 import { eligibleVoters } from "../../state-machine/regions.ts";
-import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
-import type { WorkflowRecord } from "../../state-machine/workflows/advance.ts";
-import { isHandover } from "../../state-machine/workflows/steps.ts";
+import { type FailoverState, whenReplicaLostNow } from "../../state-machine/site-state.ts";
+import { currentWorkflowStep, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
+import { isHandover, siteOfStep } from "../../state-machine/workflows/steps.ts";
+import { isWithoutPrimary } from "../lease/loss-decision.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
+import type { DataMember } from "../member/data-member.ts";
 
 export interface LostSitesContext {
   readonly decisions: Pick<DecisionLoop, "state">;
@@ -16,6 +18,9 @@ export interface LostSitesContext {
   readonly respondingSites: () => Promise<readonly string[]>;
   /** The sites whose database is unresponsive, or that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
   readonly brokenSites: () => Promise<readonly string[]>;
+  /** The last observation of this site's database. */
+  readonly observed: () => Reading<unknown>;
+  readonly member: Pick<DataMember, "process">;
   /** Whether some site has a backlog to replay before it can seal, and is making progress. */
   readonly isAnySiteReplaying: () => Promise<boolean>;
   /** Returns null if no estimate is possible now. */
@@ -32,6 +37,42 @@ const CONFIRM_MS = 10_000;
 const OLD_PRIMARY_WAIT_MS = 600_000;
 /** The time that a promoted site has to begin serving while no site replays a backlog. A volume may be checked before it is mounted. */
 const PROMOTION_WAIT_MS = 600_000;
+/** The time that a running database has to accept connections while no site replays a backlog. */
+const DATABASE_START_WAIT_MS = 60_000;
+
+interface Finding {
+  readonly reason: string;
+  /** How long the finding must persist before the workflow ends. */
+  readonly waitMs: number;
+}
+
+/** Why a step cannot finish although the epoch has opened: the primary has failed since, or this site cannot become its standby. Pure. */
+function findInOpenedEpoch(
+  workflow: WorkflowRecord,
+  state: FailoverState,
+  database: "silent" | "starting" | null,
+  nowMs: number,
+): Finding | null {
+  const { site, view, distrustReason } = state;
+  const primary = view?.epoch?.value.primary;
+  // The lease has already been silent for as long as a failover requires.
+  if (isWithoutPrimary(state, 0, nowMs))
+    return {
+      reason: `the primary ${primary} has stopped renewing its lease: see 'outlast status', and run 'outlast failover' if no site takes over`,
+      waitMs: 0,
+    };
+  const step = currentWorkflowStep(workflow);
+  if (primary === site || step === null || siteOfStep(step) !== site) return null;
+  if (distrustReason === null && database === null) return null;
+  const cause =
+    distrustReason === null
+      ? "its database does not answer"
+      : `its agent has suspended all cluster actions (${distrustReason})`;
+  return {
+    reason: `${primary} is the primary, but ${site} cannot become its standby, because ${cause}. Fix the cause that 'outlast status' shows, and ${site} rejoins by itself`,
+    waitMs: distrustReason === null && database === "starting" ? DATABASE_START_WAIT_MS : CONFIRM_MS,
+  };
+}
 
 /** The result is called periodically for a slow step, and returns why the workflow must end, or null. */
 export function lostSitesCheck(
@@ -40,9 +81,20 @@ export function lostSitesCheck(
   const { decisions, clock } = context;
   let first: { readonly key: string; readonly atMs: number } | null = null;
 
-  async function find({ request }: WorkflowRecord): Promise<{ reason: string; waitMs: number } | null> {
+  async function find(workflow: WorkflowRecord): Promise<Finding | null> {
+    const { request } = workflow;
     const state = decisions.state();
     const { phase, primary = null } = state.view?.epoch?.value ?? {};
+    if (phase === "opened") {
+      const observed = context.observed();
+      // A database that is stopped for a rewind or a clone has no process.
+      const isStarting =
+        observed.kind === "unknown" &&
+        context.member.process() !== null &&
+        !(await context.isAnySiteReplaying());
+      const database = isUnresponsive(observed) ? "silent" : isStarting ? "starting" : null;
+      return findInOpenedEpoch(workflow, decisions.state(), database, clock.nowMs());
+    }
     if (phase === "named" && primary !== null) {
       const { acknowledgements, candidateSites, regions } = state.settings;
       const responding = (await context.respondingSites()).filter((name) => candidateSites.includes(name));
