@@ -36,6 +36,8 @@ export interface Site {
   agent: SimulatedProcess | null;
   /** As `systemctl restart` does: the agent hands the primary role over, and stops its members. */
   restartAgent: () => void;
+  /** The agent has been asked to restart, and has not exited yet. */
+  isAgentStopping: boolean;
   /** Until the returned function is called, the machine is off. */
   powerOff(): () => void;
 }
@@ -148,7 +150,10 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
   /** Does what src/strategies/wiring/run-agent.ts does. */
   async function runAgent(site: Site, process: SimulatedProcess): Promise<void> {
     const interrupted = new Promise<"interrupted">((resolve) => {
-      site.restartAgent = () => process.deliver(() => resolve("interrupted"));
+      site.restartAgent = () => {
+        site.isAgentStopping = site.agent === process;
+        process.deliver(() => resolve("interrupted"));
+      };
     });
     await using agent = await startAgent(site, process);
     const reason = await Promise.race([interrupted, agent.restartRequested]);
@@ -163,6 +168,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
     world.trace(site.name, "the agent starts");
     process.onExit(() => {
       site.agent = null;
+      site.isAgentStopping = false;
       world.time.after(100 + world.random.below(RESTART_MS), () => superviseAgent(site));
     });
     void scopeOf(
@@ -188,6 +194,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
       children: new Map(),
       agent: null,
       restartAgent: () => {},
+      isAgentStopping: false,
       powerOff() {
         outages += 1;
         machine.isOn = false;

@@ -5,12 +5,13 @@
 //                                        failover happens
 import { isFailing } from "../../../src/core/problem.ts";
 import type { EpochRecord } from "../../../src/core/failover/epoch-records.ts";
+import { SILENCE_MAX_MS } from "../../../src/failover/client/call-agent.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
-import { type Cluster, type Site, startCluster } from "./cluster.ts";
+import { type Cluster, MEMBER_DIRECTORY, type Site, startCluster } from "./cluster.ts";
 import { settingsAt } from "./fakes/configuration.ts";
-import { databaseAt } from "./fakes/database-server.ts";
+import { databaseAt, databaseFilesAt } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { storeServerAt } from "./fakes/store-server.ts";
 import { SITE_FAULTS } from "./faults.ts";
@@ -46,7 +47,10 @@ const POLL_MS = 250;
 const STATUS_POLL_MS = 1_000;
 const SERVES_WITHIN_MS = 60_000;
 const HEALTHY_WITHIN_MS = 90_000;
-const COMMAND_MAX_MS = 120_000;
+/** A command whose record was lost with the store gives up after SILENCE_MAX_MS, and the old store may answer until just after the faults end. */
+const COMMAND_MAX_MS = SILENCE_MAX_MS + 5_000;
+/** A fault may have begun a failover that has not shown yet. */
+const SETTLE_MS = 3_000;
 /** A restart tries its switchover three times, for a minute each. */
 const OPERATION_MAX_MS = 300_000;
 /** How long an operator watches an outage before acting. */
@@ -205,19 +209,39 @@ async function expectPromotion(
     run.violate("failover fails", `it accepted a loss, but exited with ${exitCode} and promoted no site`);
 }
 
+/**
+ * An interrupted rewind leaves no usable data, so the old primary cannot seal, and the plan has lost two sites' logs. The status
+ * must say what may be lost. Returns false if no rewind was interrupted.
+ */
+async function acceptLossOfRewoundSite(run: Run, lasting: readonly InjectedFault[]): Promise<boolean> {
+  const { cluster, oracle, operator } = run;
+  const oldPrimary = oracle.openings.at(-1)?.site;
+  const isUnusable = oldPrimary && databaseFilesAt(oldPrimary.machine, MEMBER_DIRECTORY)?.isUsable === false;
+  const standby = cluster.sites.find(
+    (each) => each !== oldPrimary && lasting.every(({ site }) => site !== each),
+  );
+  if (!isUnusable || standby === undefined || latestEpoch(cluster).phase !== "sealing") return false;
+  if ((await operator.status()).failoverLoss === null)
+    run.violate("untrue status", "a failover waits for an operator, but no data loss is reported");
+  void operator.run({ kind: "failover", allowDataLoss: true, to: standby.name });
+  await expectService(run, "after the loss of a site with an interrupted rewind was accepted");
+  return true;
+}
+
 /** No agent abandons a promotion for being slow, so a database that hangs during its own needs `outlast fence`. */
 async function expectFailover(run: Run, lasting: readonly InjectedFault[]): Promise<void> {
   if (await servesWithin(run, SERVES_WITHIN_MS)) return;
   const site = lasting.find(({ name }) => name === "paused database")?.site;
   const epoch = site && storeServerAt(site.machine)?.entries.get("state/epoch");
   const { phase, primary } = JSON.parse(epoch?.value ?? "{}") as Partial<EpochRecord>;
-  if (site === undefined || phase !== "named" || primary !== site.name)
-    return run.violate(
-      "no service",
-      `no write succeeded within ${SERVES_WITHIN_MS} ms after the loss of one site`,
-    );
-  void run.operator.run({ kind: "fence", site: site.name });
-  await expectService(run, "after the site whose promotion hung was fenced");
+  const isPromotionHung = site !== undefined && phase === "named" && primary === site.name;
+  if (isPromotionHung) {
+    void run.operator.run({ kind: "fence", site: site.name });
+    if (await servesWithin(run, SERVES_WITHIN_MS)) return;
+  }
+  if (await acceptLossOfRewoundSite(run, lasting)) return;
+  const when = isPromotionHung ? "the site whose promotion hung was fenced" : "the loss of one site";
+  run.violate("no service", `no write succeeded within ${SERVES_WITHIN_MS} ms after ${when}`);
 }
 
 async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: Injection): Promise<void> {
@@ -274,6 +298,15 @@ async function expectRefusal(run: Run): Promise<void> {
   operator.checkRefusals();
 }
 
+/** A restarted agent first switches over, and stops its members only afterwards, so that fault can outlast the others. */
+async function expectAgentsToStop(run: Run): Promise<void> {
+  const haveStopped = () => run.cluster.sites.every(({ isAgentStopping }) => !isAgentStopping);
+  if (!(await holdsWithin(run, COMMAND_MAX_MS, haveStopped)))
+    run.violate("agent hangs", `an agent did not stop within ${COMMAND_MAX_MS} ms`);
+  await run.sleep(SETTLE_MS);
+  await expectService(run, "after an agent had stopped");
+}
+
 async function runPhases(run: Run, seed: number, incident: Incident | undefined): Promise<void> {
   const { cluster, oracle, operator } = run;
   const { random, trace } = cluster.world;
@@ -297,8 +330,8 @@ async function runPhases(run: Run, seed: number, incident: Incident | undefined)
     await expectOperationToEnd?.(false);
   }
   await expectService(run, "after the faults had ended");
-  // A fault may have begun a failover that has not shown yet.
-  await run.sleep(3_000);
+  await run.sleep(SETTLE_MS);
+  if (cluster.sites.some(({ isAgentStopping }) => isAgentStopping)) await expectAgentsToStop(run);
   await expectCommandsToReturn(run);
   await expectHealth(run, "after the faults had ended");
   await expectService(run, "although the workload is reported as healthy");
