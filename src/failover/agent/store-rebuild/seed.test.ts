@@ -91,6 +91,16 @@ test("an unfinished failover restarts beyond the epochs that the lost site may h
   assert.equal(seeded().get("state/epoch")?.["epoch"], 3);
 });
 
+test("a handover that the copy has only seen begin continues in a later epoch too", () => {
+  const lease = { epoch: 3, holder: "paris", releasedTo: "frankfurt" };
+  const entries = seeded({
+    copiedEntries: [...copy.filter(({ key }) => key !== "state/lease"), entry("state/lease", lease)],
+  });
+  assert.deepEqual(entries.get("state/epoch"), { epoch: 13, phase: "opened", primary: "paris" });
+  assert.deepEqual(entries.get("state/lease"), { ...lease, epoch: 13 });
+  assert.equal(entries.get("state/opened")?.["epoch"], 3);
+});
+
 test("the engine's password, which is not JSON, is kept as it is", () => {
   const password = { key: "engine/password", value: "9f3a0c" };
   const entries = seedEntriesFrom(

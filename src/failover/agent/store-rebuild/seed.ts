@@ -50,16 +50,19 @@ export const synchronousSetIn = (entries: readonly SeedEntry[]): SynchronousSet 
 /** The lost site may still run, and then restarts an unfinished failover by itself. It could never join a store that is behind those epochs. */
 const SKIPPED_EPOCHS = 10;
 
-/** If the copy shows an unfinished failover, returns the fields that restart it in a later epoch. */
+/** If the copy shows an unfinished failover or handover, returns the fields that restart it in a later epoch. */
 function restartedFailover(entries: readonly SeedEntry[]) {
-  const entry = entries.find(({ key }) => key === `${STATE_PREFIX}epoch`);
-  const record = entry && unfinishedEpochSchema.safeParse(JSON.parse(entry.value)).data;
-  if (record === undefined) return null;
-  const epoch = record.epoch + SKIPPED_EPOCHS;
-  return {
-    epoch: { epoch, phase: "sealing", primary: null },
-    lease: { epoch, holder: record.coordinator, releasedTo: null },
-  };
+  const stored = (name: string): unknown =>
+    JSON.parse(entries.find(({ key }) => key === STATE_PREFIX + name)?.value ?? "null");
+  const epoch = (epochInEntries(entries) ?? 0) + SKIPPED_EPOCHS;
+  const unfinished = unfinishedEpochSchema.safeParse(stored("epoch")).data;
+  if (unfinished !== undefined)
+    return {
+      epoch: { epoch, phase: "sealing", primary: null },
+      lease: { epoch, holder: unfinished.coordinator, releasedTo: null },
+    };
+  const isReleased = leaseSchema.safeParse(stored("lease")).data?.releasedTo != null;
+  return isReleased ? { epoch: { epoch }, lease: { epoch } } : null;
 }
 
 export interface SurvivingState {
