@@ -16,7 +16,7 @@ export interface LostSitesContext {
   readonly decisions: Pick<DecisionLoop, "state">;
   /** The data sites whose agents respond, including this one. */
   readonly respondingSites: () => Promise<readonly string[]>;
-  /** The sites whose database is unresponsive, or that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
+  /** The sites that are fenced, whose database is unresponsive, or that report a problem that rules out their promotion. The store's flags are not updated during a failover. */
   readonly brokenSites: () => Promise<readonly string[]>;
   /** The last observation of this site's database. */
   readonly observed: () => Reading<unknown>;

@@ -247,12 +247,16 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           ...(await statuses()).flatMap(({ peer, status }) => (typeof status === "string" ? [] : peer.name)),
         ],
         brokenSites: async () => [
-          ...(decisions.state().member.promotionLimit === "unpromotable" || isUnresponsive(options.observed())
+          ...(decisions.state().member.promotionLimit === "unpromotable" ||
+          decisions.state().distrustReason !== null ||
+          isUnresponsive(options.observed())
             ? [site]
             : []),
           ...(await statuses()).flatMap(({ peer, status }) =>
             typeof status !== "string" &&
-            (status.recovery?.unpromotable === true || isUnresponsive(status.member.observed))
+            (status.recovery?.unpromotable === true ||
+              status.recovery?.distrust != null ||
+              isUnresponsive(status.member.observed))
               ? peer.name
               : [],
           ),
