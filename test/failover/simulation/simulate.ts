@@ -262,7 +262,11 @@ async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: In
     if (!hasLostDisk(faults)) await expectCommandsToReturn(run);
   } else if (!isServing && !hasLostDisk(faults)) {
     const lost = cluster.sites.filter((site) => !voters.includes(site)).map(({ name }) => name);
+    const cancel = cluster.world.time.after(OPERATION_MAX_MS, () =>
+      run.violate("command hangs", `failover --lost did not return within ${OPERATION_MAX_MS} ms`),
+    );
     await operator.declareLost(survivor.name, lost);
+    cancel();
   }
 }
 

@@ -8,7 +8,7 @@ import { describeViolation, simulate } from "./simulate.ts";
 
 const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 /** These found a bug in a long run. */
-const KEPT_SEEDS = [1998, 2700, 3092, 3716, 5250, 5306, 5594, 6079, 7708, 7796, 8602, 9934];
+const KEPT_SEEDS = [1998, 2700, 3092, 3716, 4996, 5250, 5306, 5594, 6079, 7708, 7796, 8602, 9934];
 
 function testSeeds(seeds: readonly number[], incidentName?: IncidentName): void {
   for (const seed of seeds)

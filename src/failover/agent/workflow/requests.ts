@@ -264,6 +264,8 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         clock.nowMs() - storeReadAtMs <= linkTimeoutMs(VIEW_AGE_MAX_MS, "storeRead", settings.timings);
       const running = isCurrent ? view?.runningWorkflow?.value : undefined;
       const workflowRecord = running?.id === id ? running : await workflowStore.read(id, signal);
+      // An agent that has no view, such as one of two that has restarted alone, does not advance the workflow either.
+      if (workflowRecord?.ended === null && decisions.state().view === null) return null;
       return workflowRecord === null ? null : workflowResponseOf(workflowRecord);
     },
   };
