@@ -74,7 +74,8 @@ async function archiveAgentState(agentData: string): Promise<string | null> {
   const store = storeDirectory(agentData);
   const storeProcess = await adoptSupervisedProcess(join(store, "member.process"), clock);
   await storeProcess?.stop(STOP_TIMEOUT_MS);
-  await rm(join(agentData, "recovery.json"), { force: true });
+  for (const name of ["recovery.json", "settings-applied.json"])
+    await rm(join(agentData, name), { force: true });
   if ((await fileSize(store)) === null) return null;
   const archiveDirectory = `${store}-released-${clock.wall().replaceAll(":", "-")}`;
   await rename(store, archiveDirectory);

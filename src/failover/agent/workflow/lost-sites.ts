@@ -37,8 +37,8 @@ const CONFIRM_MS = 10_000;
 const OLD_PRIMARY_WAIT_MS = 600_000;
 /** The time that a promoted site has to begin serving while no site replays a backlog. A volume may be checked before it is mounted. */
 const PROMOTION_WAIT_MS = 600_000;
-/** The time that a running database has to accept connections while no site replays a backlog. */
-const DATABASE_START_WAIT_MS = 60_000;
+/** The time that a running database has to accept connections while no site replays a backlog. Crash recovery shows no progress. */
+const DATABASE_START_WAIT_MS = 600_000;
 
 interface Finding {
   readonly reason: string;
