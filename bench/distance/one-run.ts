@@ -34,7 +34,8 @@ const SETTLE_MS = 9_000;
 const LATENCY_MS = 8_000;
 /** Longer than the slowest failover. */
 const LOSS_MS = 15_000;
-const HEALTHY_WITHIN_MS = 45_000;
+/** A former MariaDB primary may need a clone, which takes minutes between continents. */
+const HEALTHY_WITHIN_MS = 480_000;
 
 /** Stops after the first step that fails. Throws if the workload does not start. */
 export async function oneDistanceRun(
