@@ -49,6 +49,8 @@ const SERVES_WITHIN_MS = 60_000;
 const HEALTHY_WITHIN_MS = 90_000;
 /** A command whose record was lost with the store gives up after SILENCE_MAX_MS, and the old store may answer until just after the faults end. */
 const COMMAND_MAX_MS = SILENCE_MAX_MS + 5_000;
+/** A database that froze before it listened looks like one in crash recovery, for which a workflow waits this long. */
+const RECOVERY_MAX_MS = 600_000;
 /** A fault may have begun a failover that has not shown yet. */
 const SETTLE_MS = 3_000;
 /** A restart tries its switchover three times, for a minute each. */
@@ -85,12 +87,13 @@ async function expectService(run: Run, when: string): Promise<void> {
     run.violate("no service", `no write succeeded within ${SERVES_WITHIN_MS} ms ${when}`);
 }
 
-async function expectCommandsToReturn(run: Run): Promise<void> {
-  if (!(await holdsWithin(run, COMMAND_MAX_MS, () => run.operator.running().length === 0)))
-    run.violate(
-      "command hangs",
-      `${run.operator.running().join(", ")} did not return within ${COMMAND_MAX_MS} ms`,
-    );
+async function expectCommandsToReturn(run: Run, lasting: readonly InjectedFault[] = []): Promise<void> {
+  const isFrozenInRecovery = lasting.some(
+    ({ name, site }) => name === "paused database" && databaseAt(site.machine) === undefined,
+  );
+  const maxMs = COMMAND_MAX_MS + (isFrozenInRecovery ? RECOVERY_MAX_MS : 0);
+  if (!(await holdsWithin(run, maxMs, () => run.operator.running().length === 0)))
+    run.violate("command hangs", `${run.operator.running().join(", ")} did not return within ${maxMs} ms`);
 }
 
 /** With two data sites, `whenReplicaLost: block` can never survive the loss of one, and the status rightly says so. */
@@ -259,7 +262,7 @@ async function endureLastingFaults(run: Run, { faults, undisturbedFailover }: In
     if (undisturbedFailover !== null) await expectPromotion(run, undisturbedFailover, survivors);
     if (!isServing) void operator.run({ kind: "failover", allowDataLoss: true });
     // A member without data, or one that has yet to join, has no vote.
-    if (!hasLostDisk(faults)) await expectCommandsToReturn(run);
+    if (!hasLostDisk(faults)) await expectCommandsToReturn(run, lasting);
   } else if (!isServing && !hasLostDisk(faults)) {
     const lost = cluster.sites.filter((site) => !voters.includes(site)).map(({ name }) => name);
     const cancel = cluster.world.time.after(OPERATION_MAX_MS, () =>
