@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import type { MongoClient } from "mongodb";
 import { definiteError, type OutlastError } from "../../../core/outcome.ts";
-import { unverified } from "../../../core/problem.ts";
+import { type Problem, unverified } from "../../../core/problem.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { newToken } from "../../../platform/runtime/random.ts";
@@ -24,6 +24,9 @@ const NO_OPLOG = "no oplog file to replay";
 /** What mongorestore and the decompressors report for a damaged file. Other messages can quote a document. */
 const DAMAGE =
   /CRC mismatch|archive finished \w+ \w+|corruption found in archive|unexpected EOF|invalid BSONSize|(?:gzip|flate): [\w ]+|^(?:zstd|bzip2|xz|lz4): [\w ]+/m;
+
+/** The number of documents in a cursor's first batch (MongoDB manual, "Cursor Batches"). */
+const FIRST_BATCH_DOCUMENTS = 101;
 
 /** Returns the log if the command failed. */
 async function runRestore(argv: readonly string[], directory: string, signal: AbortSignal) {
@@ -56,13 +59,16 @@ async function restore(
       ...(directory.hasOplog ? ["--oplogReplay"] : []),
       ...(header.database === null ? [] : [`--db=${task.database}`]),
     ];
-    return await runRestore([...client, ...options, `--dir=${file.path}`], logDirectory, signal);
+    const log = await runRestore([...client, ...options, `--dir=${file.path}`], logDirectory, signal);
+    return { log, hasEndMarker: true };
   }
   // mongorestore finds out from the archive's header whether there is an oplog, before it loads anything.
   const attempt = (...options: string[]) =>
     runRestore(pipedInto(file, [...client, "--archive", ...options]), logDirectory, signal);
   const log = await attempt("--oplogReplay");
-  return log?.includes(NO_OPLOG) === true ? await attempt() : log;
+  // The oplog is dumped last. Without it, mongodump closes an archive in the same way whether or not it has failed.
+  const hasOplog = log?.includes(NO_OPLOG) !== true;
+  return { log: hasOplog ? log : await attempt(), hasEndMarker: hasOplog };
 }
 
 /** A validator applies only to the writes after its creation, so a sound collection can have documents that violate it. */
@@ -110,8 +116,29 @@ function loadError({ file }: DumpPart, log: string): OutlastError {
 const MAY_BE_UNFINISHED = unverified(
   "DUMP_END_UNKNOWN",
   "the directory has no prelude.json, or only that of an earlier run, so mongodump either did not finish or is too old to record that it did",
-  "check the exit code of mongodump, and update it or use --archive",
+  "check the exit code of mongodump, and update it or use --archive with --oplog",
 );
+
+/** A dump that loses its connection ends a collection after a whole batch. Only the size of the first is known. */
+async function findFirstBatchesOnly(client: MongoClient): Promise<Problem[]> {
+  const problems: Problem[] = [];
+  for (const { database, info } of await listUserCollections(client))
+    if (
+      info.type === "collection" &&
+      (await client
+        .db(database)
+        .collection(info.name)
+        .countDocuments({}, { limit: FIRST_BATCH_DOCUMENTS + 1 })) === FIRST_BATCH_DOCUMENTS
+    )
+      problems.push(
+        unverified(
+          "DUMP_END_UNKNOWN",
+          `${database}.${info.name} has exactly ${FIRST_BATCH_DOCUMENTS} documents, as if mongodump had lost its connection after the first batch`,
+          "check the exit code of mongodump, and dump with --oplog or --out, which show that it finished",
+        ),
+      );
+  return problems;
+}
 
 export async function loadMongodbDump(task: DumpLoadTask, signal: AbortSignal): Promise<LoadedDump> {
   // mongorestore converts a socket's path to lower case. The environment has a /tmp of its own.
@@ -119,12 +146,13 @@ export async function loadMongodbDump(task: DumpLoadTask, signal: AbortSignal): 
   const mongod = await startMongod(task, { socketDirectory, addresses: [] }, [], signal);
   await using server = mongod.server;
   await using client = mongod.client;
-  let isFinished = true;
+  let [isFinished, mayHideFailure] = [true, false];
   for (const part of [task, ...(task.following ?? [])]) {
     const { path } = part.file;
     const directory = (await stat(path)).isDirectory() ? await inspectDumpDirectory(path) : null;
     isFinished &&= directory?.isFinished ?? true;
-    const log = await restore({ ...task, ...part }, directory, mongod.url, signal);
+    const { log, hasEndMarker } = await restore({ ...task, ...part }, directory, mongod.url, signal);
+    mayHideFailure ||= !hasEndMarker;
     if (server.exited.aborted || log?.includes("error connecting to host") === true)
       throw hostCannotTestError(
         "mongod became unavailable during the load",
@@ -134,7 +162,8 @@ export async function loadMongodbDump(task: DumpLoadTask, signal: AbortSignal): 
     if (log !== null) throw loadError(part, log);
   }
   const additions = [...(await describeBypassedValidators(client)), ...(await addUser(client, task))];
+  const doubts = mayHideFailure ? await findFirstBatchesOnly(client) : [];
   await client.close();
   await server.stop(STOP_WITHIN_MS);
-  return { additions, problems: isFinished ? [] : [MAY_BE_UNFINISHED] };
+  return { additions, problems: isFinished ? doubts : [MAY_BE_UNFINISHED, ...doubts] };
 }

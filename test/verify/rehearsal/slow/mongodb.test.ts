@@ -109,3 +109,23 @@ test("a directory fails if a collection lacks a file, or a view its collection",
     assert.match(status.problems[0]?.cause ?? "", cause);
   }
 });
+
+test("an archive without an oplog is inconclusive if a collection ends after the first batch", async () => {
+  const items = live.client.db("cut").collection("items");
+  const rehearse = async (name: string, options: string) => {
+    await shell(`mongodump --host="$HOST" ${options} --archive=${name}`);
+    return await rig.rehearse({ databases: [{ name, from: name }] });
+  };
+  await items.insertMany(Array.from({ length: 101 }, (_, n) => ({ n })));
+  const cut = await rehearse("first-batch", "--db=cut");
+  assert.deepEqual(
+    [cut.code, cut.status.problems.map(({ code }) => code)],
+    [5, ["DUMP_END_UNKNOWN"]],
+    cut.all,
+  );
+  const withOplog = await rehearse("with-oplog", "--oplog");
+  assert.equal(withOplog.code, 0, withOplog.all);
+  await items.insertOne({ n: 101 });
+  const longer = await rehearse("longer", "--db=cut");
+  assert.equal(longer.code, 0, longer.all);
+});
