@@ -28,6 +28,7 @@ import { readUserConfigPaths } from "../../engines/postgresql/config/user-config
 import { hasPostgresqlData } from "../../engines/postgresql/data/initialise.ts";
 import { openAgentMetadata } from "../../failover/agent/member/metadata.ts";
 import { adoptSupervisedProcess } from "../../failover/agent/member/supervise.ts";
+import { APPLIED_SETTINGS_FILE } from "../../failover/agent/operations/shared-settings.ts";
 import { storeDirectory } from "../../failover/agent/store/local-member.ts";
 import { querySites } from "../../failover/client/query-sites.ts";
 import { removeSiteFence } from "../../failover/fence/remove-site-fence.ts";
@@ -74,7 +75,7 @@ async function archiveAgentState(agentData: string): Promise<string | null> {
   const store = storeDirectory(agentData);
   const storeProcess = await adoptSupervisedProcess(join(store, "member.process"), clock);
   await storeProcess?.stop(STOP_TIMEOUT_MS);
-  for (const name of ["recovery.json", "settings-applied.json"])
+  for (const name of ["recovery.json", APPLIED_SETTINGS_FILE])
     await rm(join(agentData, name), { force: true });
   if ((await fileSize(store)) === null) return null;
   const archiveDirectory = `${store}-released-${clock.wall().replaceAll(":", "-")}`;

@@ -32,6 +32,7 @@ export type ApplySettings = () => Promise<string | null>;
 const appliedChanges = z.record(z.string(), z.string());
 type AppliedChanges = z.infer<typeof appliedChanges>;
 
+export const APPLIED_SETTINGS_FILE = "settings-applied.json";
 const REPEAT_REMEDY = "run 'outlast config set' or 'outlast config unset' for it again";
 
 /** A forced recovery rebuilds the store from a copy, which may lack a change that some sites have applied and others have not. */
@@ -48,7 +49,7 @@ export function startSharedSettings(
   latestSettings: () => SharedSettings | null,
 ): ApplySettings {
   const { site, configuration, member, problems, log, signal } = options;
-  const file = join(options.dataDirectory, "settings-applied.json");
+  const file = join(options.dataDirectory, APPLIED_SETTINGS_FILE);
   const oneAtATime = serialQueue();
 
   async function apply(settings: SharedSettings, applied: AppliedChanges): Promise<string | null> {

@@ -36,10 +36,14 @@ const openedSchema = z.looseObject({ primary: z.string(), acknowledgements: z.nu
 const controlSchema = z.looseObject({ workflow: z.string().nullable() });
 const workflowSchema = z.looseObject({ id: z.string(), ended: z.string().nullable() });
 
+function stateRecordIn(entries: readonly SeedEntry[], name: "epoch" | "lease"): unknown {
+  const entry = entries.find(({ key }) => key === STATE_PREFIX + name);
+  return entry === undefined ? undefined : JSON.parse(entry.value);
+}
+
 /** Returns null if no site has served yet. */
 export function epochInEntries(entries: readonly SeedEntry[]): number | null {
-  const entry = entries.find(({ key }) => key === `${STATE_PREFIX}epoch`);
-  return entry === undefined ? null : epochSchema.parse(JSON.parse(entry.value)).epoch;
+  return epochSchema.optional().parse(stateRecordIn(entries, "epoch"))?.epoch ?? null;
 }
 
 /** Returns null if no site has served yet. */
@@ -52,16 +56,14 @@ const SKIPPED_EPOCHS = 10;
 
 /** If the copy shows an unfinished failover or handover, returns the fields that restart it in a later epoch. */
 function restartedFailover(entries: readonly SeedEntry[]) {
-  const stored = (name: string): unknown =>
-    JSON.parse(entries.find(({ key }) => key === STATE_PREFIX + name)?.value ?? "null");
   const epoch = (epochInEntries(entries) ?? 0) + SKIPPED_EPOCHS;
-  const unfinished = unfinishedEpochSchema.safeParse(stored("epoch")).data;
+  const unfinished = unfinishedEpochSchema.safeParse(stateRecordIn(entries, "epoch")).data;
   if (unfinished !== undefined)
     return {
       epoch: { epoch, phase: "sealing", primary: null },
       lease: { epoch, holder: unfinished.coordinator, releasedTo: null },
     };
-  const isReleased = leaseSchema.safeParse(stored("lease")).data?.releasedTo != null;
+  const isReleased = leaseSchema.safeParse(stateRecordIn(entries, "lease")).data?.releasedTo != null;
   return isReleased ? { epoch: { epoch }, lease: { epoch } } : null;
 }
 
