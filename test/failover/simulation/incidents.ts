@@ -59,6 +59,7 @@ export const INCIDENTS = {
     async play({ command, fail, sleep }) {
       fail("paused agent", "paris");
       fail("paused agent", "london");
+      // The delay is the scenario: the command comes within the tolerance, just before the automatic failover.
       await sleep(500);
       command(ACCEPT_LOSS);
     },
@@ -115,11 +116,10 @@ export const INCIDENTS = {
   },
   "coordinator-loses-disk": {
     ...THREE_SITES,
-    async play({ fail, reach, sleep }) {
+    async play({ fail, hasStoredSeal, reach, sleep, until }) {
       const resumeParis = fail("paused agent", "paris");
       const resumeLondon = fail("paused agent", "london");
-      await reach(/"action":"seal"/);
-      await sleep(100);
+      await until(() => hasStoredSeal("frankfurt"));
       fail("lost disk", "frankfurt")();
       await reach(SEALING);
       resumeLondon();
@@ -131,10 +131,11 @@ export const INCIDENTS = {
   "epoch-destroyed": {
     ...WITNESS,
     strategy: { ...BLOCKING, whenReplicaLost: "continue" },
-    async play({ fail, reach, sleep }) {
+    async play({ acknowledgedCount, fail, reach, sleep, until }) {
       const powerOn = fail("power loss", "paris");
       await reach(/^fence-opened/);
-      await sleep(500);
+      const countAtOpening = acknowledgedCount();
+      await until(() => acknowledgedCount() > countAtOpening);
       fail("lost disk", "frankfurt")();
       powerOn();
       await sleep(8_000);

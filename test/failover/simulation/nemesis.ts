@@ -38,6 +38,11 @@ export interface Stage {
   readonly command: (request: Request) => void;
   /** Waits for the next milestone of that kind, and throws if none comes. */
   readonly reach: (kind: RegExp) => Promise<void>;
+  /** Waits for the condition, and throws if it does not come true. */
+  readonly until: (holds: () => boolean) => Promise<void>;
+  readonly acknowledgedCount: () => number;
+  /** Whether some member of the store has that site's seal. */
+  readonly hasStoredSeal: (site: string) => boolean;
   readonly epoch: () => Partial<EpochRecord>;
   readonly sleep: (ms: number) => Promise<void>;
 }
@@ -51,6 +56,7 @@ export const latestEpoch = ({ sites }: Cluster): Partial<EpochRecord> =>
     .at(-1)?.record ?? {};
 
 const MILESTONE_MAX_MS = 30_000;
+const CONDITION_POLL_MS = 10;
 const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
 const SITE_FAULT_NAMES = Object.keys(SITE_FAULTS) as FaultName[];
 const LASTING_FAULT_NAMES: readonly FaultName[] = [...SITE_FAULT_NAMES, "paused database", "paused agent"];
@@ -203,6 +209,16 @@ export async function injectFaults(
         if ((await nextMilestone(MILESTONE_MAX_MS, kind)) === null)
           throw new Error(`the incident did not reach ${kind} within ${MILESTONE_MAX_MS} ms`);
       },
+      async until(holds) {
+        for (let waitedMs = 0; !holds(); waitedMs += CONDITION_POLL_MS) {
+          if (waitedMs >= MILESTONE_MAX_MS)
+            throw new Error(`${String(holds)} was false for ${MILESTONE_MAX_MS} ms`);
+          await sleep(CONDITION_POLL_MS);
+        }
+      },
+      acknowledgedCount: oracle.acknowledgedCount,
+      hasStoredSeal: (name) =>
+        sites.some(({ machine }) => storeServerAt(machine)?.entries.has(`state/seal/${name}`)),
       epoch: () => latestEpoch(cluster),
       sleep,
     });
