@@ -11,6 +11,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import {
   assessFailoverLoss,
   describeLoss,
+  missingEpochRefusal,
   type ReportedLog,
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { allowedLossMs, type LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
@@ -96,10 +97,12 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     const message = describeLoss({ ...assessment, estimate: { ...assessment.estimate, lastKnown: null } });
     if (message === lastMessage) return;
     lastMessage = message;
-    if (!assessment.within)
-      log.warning(
-        `no primary is available: ${describeLoss(assessment)}; to accept the data loss, run 'outlast failover --allow-data-loss --reason TEXT'`,
-      );
+    if (assessment.within) return;
+    const advice =
+      assessment.lacksEpoch === true && plan.hasStandbys
+        ? missingEpochRefusal(assessment.unreported)
+        : "to accept the data loss, run 'outlast failover --allow-data-loss --reason TEXT'";
+    log.warning(`no primary is available: ${describeLoss(assessment)}; ${advice}`);
   }
 
   async function assessAndFailOver({ view }: FailoverState, withoutPrimaryMs: number): Promise<void> {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -13,6 +14,7 @@ import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { type SeedEntry, stateEntries } from "./seed.ts";
 import type { StoreClient } from "../store/client.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { currentHost } from "../../host.ts";
 
 const copySchema = z.array(z.object({ key: z.string(), value: z.string() }));
@@ -34,14 +36,20 @@ export interface StoreCopyOptions {
   readonly signal: AbortSignal;
 }
 
-/** Returns the last copy, updated with the latest view, or null if there is no copy. */
+/** Returns the last copy, updated with the latest view, or null if there is none. Nothing could repair a damaged one without a quorum, so it counts as none. */
 export async function readStoreCopy(
   file: string,
   latestView: ClusterView | null,
+  log: Pick<Log, "warning">,
 ): Promise<SeedEntry[] | null> {
   const text = await currentHost().readText(file);
   if (text === null) return null;
-  const entries = copySchema.parse(JSON.parse(text));
+  const entries = copySchema.safeParse(parseJsonOrNull(text)).data;
+  if (entries === undefined) {
+    // The parser's message may quote the file, which holds the engine's password.
+    log.warning(`${file} is damaged, and is ignored`);
+    return null;
+  }
   if (latestView === null) return entries;
   const { lease, epoch, opened } = latestView;
   const newerEntries = stateEntries({

@@ -1,6 +1,5 @@
 // Handles `outlast failover --lost`: it collects the facts and applies the decision. Its only change is one file, which tells
 // the restarted agent to replace the store (replacement.ts).
-import * as z from "zod";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
@@ -21,7 +20,6 @@ import {
 } from "./majority-decision.ts";
 import type { StoreRebuildContext } from "./monitor.ts";
 import { writeStoreReplacement } from "./replacement.ts";
-import type { SeedEntry } from "./seed.ts";
 import { decideTwoSiteRebuild, type TwoSiteFacts } from "./two-site-decision.ts";
 
 export interface StoreRebuildOptions
@@ -91,7 +89,7 @@ async function twoSiteFacts(options: StoreRebuildOptions, otherSite: PeerAgent):
     generation,
     copiedEntries: isAvailable
       ? "store available"
-      : await readStoreCopy(storeCopyFile(options.storeDirectory), view),
+      : await readStoreCopy(storeCopyFile(options.storeDirectory), view, options.log),
     status: options.ownStatus(),
     lastSynchronousSet: view?.opened?.value ?? null,
     leaseAgeMs: leaseSighting && clock.nowMs() - leaseSighting.firstSeenAtMs,
@@ -114,10 +112,13 @@ async function majorityFacts(
     // The store either answers again, or is silent for long enough.
     waitUntil(() => storeReadAtMs() !== lastReadAtMs, { clock, intervalMs: POLL_MS, timeoutMs, signal }),
   ]);
+  const { view, distrustReason } = options.decisions.state();
+  const trustedView = distrustReason === null ? view : null;
   return {
     plan,
     others: new Map(others),
-    copiedEntries: await readCopyOrNothing(options),
+    copiedEntries:
+      (await readStoreCopy(storeCopyFile(options.storeDirectory), trustedView, options.log)) ?? [],
     status: options.ownStatus(),
     hasRival: lost.some((name) => peerStores.lastRelation(name) === "conflicting"),
     promotionObstacle: promotionObstacle(options),
@@ -146,22 +147,4 @@ function promotionObstacle({ site, decisions, problems }: StoreRebuildOptions): 
   if (member.hasDiverged === true) return "it has writes that did not come from the primary";
   const problem = problems.all().find(({ promotion }) => promotion === "never");
   return problem === undefined ? null : `${problem.what}; ${problem.next}`;
-}
-
-/** A damaged copy counts as none, which the description of the loss reports. Nothing could repair it without a quorum. */
-async function readCopyOrNothing({
-  decisions,
-  storeDirectory,
-  log,
-}: StoreRebuildOptions): Promise<readonly SeedEntry[]> {
-  const { view, distrustReason } = decisions.state();
-  const file = storeCopyFile(storeDirectory);
-  try {
-    return (await readStoreCopy(file, distrustReason === null ? view : null)) ?? [];
-  } catch (cause) {
-    if (!(cause instanceof SyntaxError || cause instanceof z.ZodError)) throw cause;
-    // The parser's message may quote the file, which holds the engine's password.
-    log.warning(`${file} is damaged, and is ignored`);
-    return [];
-  }
 }

@@ -58,7 +58,9 @@ export function decideTwoSiteRebuild(request: StoreRebuildRequest, facts: TwoSit
     );
   }
   if (copiedEntries === null)
-    return { refused: "this site has no replica of the consensus store: it has never read the store" };
+    return {
+      refused: `this site has no replica of the consensus store: it has never read the store, or its copy is damaged. Bring ${lost} back, or restore a backup (docs/how-to/restore.md#when-all-sites-are-lost)`,
+    };
   const generation = Math.max(facts.generation, other?.identity.generation ?? 1) + 1;
   const entries = seedEntriesFrom(
     { copiedEntries, logEpoch: status.recovery?.logEpoch ?? 0, commitsWithoutStandby },
