@@ -264,7 +264,8 @@ export const FAILOVER_ERRORS = {
   },
   REPLAY_PAUSED: {
     exitCodes: [],
-    meaning: "WAL replay is paused on a standby, so it cannot be promoted.",
+    meaning:
+      "WAL replay is paused on a standby, so it cannot be promoted. It still receives WAL, and acknowledges commits if they would otherwise block. A failover that needs its WAL waits until replay is resumed.",
     remedy: "Run SELECT pg_wal_replay_resume() on that standby.",
   },
   RESEEDING: {

@@ -62,10 +62,10 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
       (await waitUntilResponding(to)).replication?.standbys.some(
         ({ name, state }) => name === member.spec.name && state === "streaming",
       ) === true;
-    const streaming = (member: TestMember, to: TestMember, so: boolean) =>
-      cluster.until(`${member.spec.name} ${so ? "streams" : "confirms nothing"}`, 10_000, async () => {
+    const streaming = (member: TestMember, to: TestMember) =>
+      cluster.until(`${member.spec.name} streams`, 10_000, async () => {
         await waitUntilResponding(member); // as its agent polls it continuously
-        return (await streams(member, to)) === so ? true : null;
+        return (await streams(member, to)) ? true : null;
       });
 
     /** A standby's startup values come from its control file, which is updated by replaying the primary's WAL. */
@@ -121,7 +121,7 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
         expectDone(await ask(member, 130));
         await restart(member);
         assert.equal(await connections(member), 130);
-        await streaming(member, primary, true);
+        await streaming(member, primary);
       }
       await restart(next);
       assert.equal(await connections(next), 130, "and from every later one");
@@ -160,12 +160,20 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
       expectDone(await ask(next, 130));
     });
 
-    test("a standby with paused replay acknowledges nothing, whether a user or low limits paused it", async () => {
+    test("a standby with paused replay keeps streaming, whether a user or low limits paused it", async () => {
+      async function flushesWhilePaused(member: typeof third): Promise<void> {
+        await cluster.until("it is paused", 10_000, async () =>
+          (await waitUntilResponding(member)).alarms.includes("REPLAY_PAUSED") ? true : null,
+        );
+        const before = (await waitUntilResponding(primary)).replication?.flushed ?? Infinity;
+        await sql(primary, "SELECT pg_logical_emit_message(true, 'test', '')");
+        await cluster.until("it has flushed a later commit", 10_000, async () =>
+          ((await waitUntilResponding(member)).replication?.flushed ?? 0) > before ? true : null,
+        );
+      }
       await sql(third, "SELECT pg_wal_replay_pause()");
-      await streaming(third, primary, false);
-      assert.ok((await waitUntilResponding(third)).alarms.includes("REPLAY_PAUSED"));
+      await flushesWhilePaused(third);
       await sql(third, "SELECT pg_wal_replay_resume()");
-      await streaming(third, primary, true);
 
       expectDone(await ask(primary, 140));
       await primary.stop();
@@ -176,16 +184,13 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
       // As an agent does for every new primary. src/engines/postgresql/replication/follow.ts explains why it matters.
       for (const member of [next, third]) await sql(member, "SELECT pg_reload_conf()");
       for (const member of [next, third]) {
-        await cluster.until("it is paused", 10_000, async () =>
-          (await waitUntilResponding(member)).alarms.includes("REPLAY_PAUSED") ? true : null,
-        );
-        await streaming(member, primary, false);
+        await flushesWhilePaused(member);
         assert.match(
           (await member.replicated?.limitRestartReason?.(within(5_000))) ?? "",
           /max_connections is 130 on this standby but 140 on the primary/,
         );
         await restart(member);
-        await streaming(member, primary, true);
+        await streaming(member, primary);
         assert.equal(await connections(member), 140);
       }
     });
@@ -205,16 +210,16 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
       expectDone(await next.perform({ kind: "record-epoch", epoch: 9 }));
       assert.equal(await connections(next), 100);
       expectDone(await third.perform({ kind: "follow", source: next.spec }));
-      await streaming(third, next, true);
+      await streaming(third, next);
       await primary.start("existing");
       await waitUntilResponding(primary);
       expectDone(await primary.perform({ kind: "follow", source: next.spec }));
       for (const member of [primary, third]) {
-        await streaming(member, next, true);
+        await streaming(member, next);
         await replayed(member, next);
         await restart(member);
         assert.equal(await connections(member), 100);
-        await streaming(member, next, true);
+        await streaming(member, next);
       }
     });
 

@@ -30,14 +30,13 @@ import { createCatchUpSlot } from "./catch-up-slot.ts";
 import { postgresqlDrain } from "./drain.ts";
 import { discardWalPastBackup } from "../wal/discard-wal.ts";
 import { DROP_SLOTS_SQL } from "./divergence.ts";
-import { terminateWalReceiver, createDelayedFollow } from "./delayed-follow.ts";
+import { createDelayedFollow } from "./delayed-follow.ts";
 import { dropLeftoverSlots } from "./leftover-slots.ts";
 import { createLivenessCommit } from "./liveness-commit.ts";
 import { watchReplayBlockers } from "../../shared/replay-blockers.ts";
 import { rewindPostgresql } from "./rewind.ts";
 import { type StandbyLimitsControl, startStandbyLimits } from "../config/standby-limits.ts";
 import { refreshAccessRules, writeManagedSettings } from "../config/managed-files.ts";
-import { REPLAY_PAUSED } from "../status/member.ts";
 import { type RunningPostgresql, attachRunningPostgresql } from "./running-member.ts";
 import { formatStandbyNames } from "../config/managed-settings.ts";
 import { createStandbySlotsSql } from "./standby-slots.ts";
@@ -149,10 +148,6 @@ export function attachReplicatedPostgresql(
       const seen = await running.observe(signal);
       // Do this at every poll, because the server may have restarted since the last one.
       if (seen.kind === "known") await standbyLimits?.recordResponse();
-      // A standby that replays nothing cannot be promoted, so no commit may rely on it. Without its WAL receiver it
-      // acknowledges nothing, and PostgreSQL starts no new receiver while replay is paused.
-      if (seen.kind === "known" && seen.value.alarms.includes(REPLAY_PAUSED))
-        await terminateWalReceiver(running, signal);
       const replayProblems = await unblockReplay(seen, signal);
       if (seen.kind !== "known") return seen;
       const primaryFields = seen.value.role === "leader" ? { cancelledCommits: cancelled.current() } : {};

@@ -32,7 +32,7 @@ import { readStandbyTimelines, cannotFollowReason } from "../wal/abandoned-timel
 const RECEIVER_POLL_MS = 10;
 
 /** Returns whether a receiver was running. */
-export async function terminateWalReceiver(
+async function terminateWalReceiver(
   running: RunningPostgresql,
   signal: AbortSignal,
 ): Promise<Outcome<boolean>> {

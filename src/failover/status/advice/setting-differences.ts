@@ -46,7 +46,7 @@ function pausedReplayAdvice(statuses: readonly AgentStatus[]): string[] {
     )
     .map(
       ({ site }) =>
-        `run 'SELECT pg_wal_replay_resume()' on ${site}: WAL replay is paused, so this standby cannot acknowledge commits or be promoted`,
+        `run 'SELECT pg_wal_replay_resume()' on ${site}: WAL replay is paused, so this standby cannot be promoted`,
     );
 }
 
