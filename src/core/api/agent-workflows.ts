@@ -53,7 +53,12 @@ export const workflowRequestSchema = z.object({
 export type WorkflowRequestBody = z.infer<typeof workflowRequestSchema>;
 
 /** Requests a check over a new connection: of another site's replication port, or of the agent's own databases. */
-export const siteCheckRequestSchema = z.object({ site: z.string() });
+export const siteCheckRequestSchema = z.object({
+  site: z.string(),
+  /** Limits the check of the agent's own databases to these. Earlier releases ignore it. */
+  databases: z.array(z.string()).max(100).readonly().optional(),
+});
+export type SiteCheckRequest = z.infer<typeof siteCheckRequestSchema>;
 /** `failure` is null if the check passed. */
 export const siteCheckResponseSchema = z.object({ failure: z.string().nullable() });
 

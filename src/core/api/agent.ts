@@ -162,6 +162,8 @@ export const agentStatusSchema = z.object({
           problems: z.array(siteProblemSchema).readonly(),
           /** The store revision of the replication password that last worked for all peers, or null if none has. */
           passwordRevision: z.int().nullable().optional(),
+          /** The site's storage had failed when it was last the primary. */
+          hasFailedAsPrimary: z.literal(true).optional(),
         })
         .optional(),
       /** How long this standby delays WAL replay. Absent if it has no delay. */

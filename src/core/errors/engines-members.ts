@@ -37,7 +37,7 @@ export const ENGINES_MEMBERS_ERRORS = {
   DATABASE_UNUSABLE: {
     exitCodes: [],
     meaning:
-      "A database cannot be opened or queried at this site, because the host lacks a locale, a library or a tablespace directory, or because a power loss has emptied one of MariaDB's definition files. A failover promotes the site only as a last resort.",
+      "A database cannot be opened or queried at this site, because the host lacks a locale or a library, or because a power loss has emptied one of MariaDB's definition files. A failover promotes the site only as a last resort.",
     remedy:
       "Install what the message names. PostgreSQL may need `outlast restart` to see a new locale. For MariaDB, reseed the site with `outlast reinitialise`.",
   },

@@ -180,6 +180,13 @@ export const FAILOVER_ERRORS = {
       "The agent cannot install the nftables rules that admit only the plan's sites to the consensus store. The store runs, and any machine can connect to its ports.",
     remedy: "Install nftables, and run the agent with CAP_NET_ADMIN, also at a witness.",
   },
+  FILES_LOST: {
+    exitCodes: [],
+    meaning:
+      "Database files were missing or corrupt at this site. WAL replay and a rewind can recreate such files without all of their rows, so the problem stays even if every database opens again. It clears by itself only on a primary whose files are put back, or whose damaged database is dropped, before its server or agent restarts. The site is no switchover target, and is promoted only if no other site has every acknowledged commit.",
+    remedy:
+      "On the primary, run 'outlast switchover' first. Then run 'outlast reinitialise SITE --reason TEXT'. If every site has lost the files, restore a backup.",
+  },
   FIREWALL_BYPASSED: {
     exitCodes: [1, 3],
     meaning:
@@ -327,6 +334,13 @@ export const FAILOVER_ERRORS = {
     meaning: "ALTER SYSTEM has set a parameter that Outlast must change during a failover.",
     remedy:
       "On that site, run ALTER SYSTEM RESET for the parameter in the message, then SELECT pg_reload_conf().",
+  },
+  STORAGE_DAMAGED: {
+    exitCodes: [],
+    meaning:
+      "A new connection to the server or to one of its databases fails, because a file or directory is missing, unreadable, read-only or corrupt. Open sessions may still work. With automatic failover, a primary hands over without data loss to a standby that has just opened the same databases and has caught up. It stays if there is none, if that standby's own storage failed when it was last the primary and this primary has not worked for ten minutes since, or if only some databases are damaged and the new primary would lack the synchronous standbys to commit. A damaged standby is no switchover target, and is promoted only if no other site has every acknowledged commit.",
+    remedy:
+      "On the primary, run 'outlast switchover' first. Then repair the disk or restore access to the files. If files are lost, run 'outlast reinitialise SITE --reason TEXT'. If every site has lost them, restore a backup.",
   },
   STORE_MEMBER_DOWN: {
     exitCodes: [],

@@ -1,5 +1,6 @@
 // Defines how an agent checks that its engine can serve clients, be promoted and rejoin. All checks use new
 // connections, as clients and peers do.
+import type { StorageDamage } from "../../core/failover/storage-damage.ts";
 import type { Problem } from "../../core/problem.ts";
 import type { EngineInstallation, MemberSpec } from "./process.ts";
 
@@ -23,6 +24,8 @@ export type SiteCheckResult =
   | { readonly kind: "closed"; readonly cause: string }
   /** The server answered, but too slowly for a result. */
   | { readonly kind: "slow" }
+  /** The new connection failed, because a file of the server is missing, unreadable or corrupt. */
+  | ({ readonly kind: "damaged" } & StorageDamage)
   | {
       readonly kind: "examined";
       readonly problems: readonly Problem[];
@@ -37,7 +40,13 @@ export type PeerLogin =
   | { readonly kind: "unreachable"; readonly cause: string }
   | { readonly kind: "answered"; readonly problems: readonly Problem[] };
 
-/** Checks that each database can be opened and used with the locales and libraries of this site. */
+/** Files that only some clients need are missing, unreadable or corrupt. */
+export interface DatabaseDamage extends StorageDamage {
+  /** Empty if the damage belongs to no one database, like a missing tablespace. */
+  readonly databases: readonly string[];
+}
+
+/** Checks that each database can be opened and used with the files, locales and libraries of this site. */
 export interface DatabaseChecks {
   /**
    * Opens the databases that are due, which are all of them if `processIdentity`, the engine's identity, has changed. Returns null
@@ -46,6 +55,10 @@ export interface DatabaseChecks {
   examine(processIdentity: string, signal: AbortSignal): Promise<readonly Problem[] | null>;
   /** Opens as many as time allows, whether or not they are due, and returns all known problems. */
   examineAll(signal: AbortSignal): Promise<readonly Problem[]>;
+  /** Opens these databases now, and returns their problems and any damage. One that could not be checked is a problem too. */
+  examineNamed(databases: readonly string[], signal: AbortSignal): Promise<readonly Problem[]>;
+  /** From the latest results for that process of the engine; null if they show none. */
+  damage(processIdentity: string): DatabaseDamage | null;
 }
 
 export interface EngineChecks {

@@ -150,7 +150,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     withoutStandbys,
     switchoverDelayReason: localMember.switchoverDelayReason,
     engine,
-    recheckDatabases: (signal) => readiness.recheckDatabases(signal),
+    recheckDatabases: (signal, names) => readiness.recheckDatabases(signal, names),
   });
   const frontend = frontendOf(options, spec.address);
   const readiness = startReadinessChecks({ ...context, options, poller });

@@ -4,6 +4,7 @@ import type { FailoverEstimate } from "../../core/api/failover-estimate.ts";
 import { dataSites, isPromotable, type Plan } from "../../core/plan/plan.ts";
 import { splitUnprotected } from "../state-machine/data-loss/failover-loss.ts";
 import { noPromotableSiteRefusal } from "../state-machine/promotable.ts";
+import { hasStorageFailed } from "../state-machine/workflows/storage-handover.ts";
 import { currentEpochOf, isEpochFresh, lastOpenedEpochAt } from "../status/current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "../status/site-response.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
@@ -86,6 +87,16 @@ export function previewFailover(
     const { primary } = current.record;
     if (primary !== null && !hasColdSite && areOthersUnpromotable(plan, responses, primary))
       return { refused: noPromotableSiteRefusal(primary) };
+    if (
+      !hasColdSite &&
+      hasStorageFailed(sites.find(({ site }) => site === primary)?.problems ?? []) &&
+      sites.some(({ canTakeOver }) => canTakeOver === "yes")
+    )
+      return {
+        expectedLoss: `none, apart from unlogged tables: the storage of ${primary} has failed, and it hands over as in a switchover`,
+        needsReason: false,
+        needsLossAccepted: false,
+      };
     const loss = rpo.ms === null ? "an unknown span" : `up to ${Math.ceil(rpo.ms)} ms`;
     const { tables } = splitUnprotected(current.record.unprotected);
     const switchover =

@@ -27,6 +27,8 @@ import {
   describeTransfer,
 } from "./progress.ts";
 import { isFailing } from "../../core/problem.ts";
+import { newClientDoubt } from "./new-clients.ts";
+import { withStorageRemedies } from "./remedies.ts";
 import { canTakeOver, siteProblemsOf } from "./readiness.ts";
 import {
   siteReportOf,
@@ -71,8 +73,11 @@ export function buildWorkloadStatus(
   const isServing = phase === "serving";
   const doubt = applicationDoubt(plan, responses, currentEpoch?.record.primary ?? null);
   const available =
-    (isServing ? (doubt ?? clientPathDoubt(responses)) : null) ??
-    availableCondition(plan, responses, assessment);
+    (isServing
+      ? (doubt ??
+        clientPathDoubt(responses) ??
+        newClientDoubt(responses, currentEpoch?.record.primary ?? null))
+      : null) ?? availableCondition(plan, responses, assessment);
   const conditions: StatusCondition[] = [
     { type: "Available", ...available, lastTransitionTime: null },
     {
@@ -85,7 +90,10 @@ export function buildWorkloadStatus(
   const recoveryPointsMs = plan.objectives.map(({ recoveryPointMs }) => recoveryPointMs);
   const workflows = agentStatusOf(responses, currentEpoch?.reportedBy ?? null)?.recovery?.workflows;
   const failedDrill = lastDrill?.failed === true ? lastDrill.summary : null;
-  const sites = plan.sites.map(({ name }) => siteStatus(plan, name, responses, assessment));
+  const sites = withStorageRemedies(
+    plan.sites.map(({ name }) => siteStatus(plan, name, responses, assessment)),
+    currentEpoch?.record.primary ?? null,
+  );
   return assessment.amend({
     name: plan.name,
     phase,

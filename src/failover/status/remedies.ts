@@ -4,6 +4,7 @@ import { PORTS } from "../../core/plan/plan.ts";
 import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
 import type { SiteResponse } from "./site-response.ts";
 import { storeMemberProblem } from "./store-contact.ts";
+import type { SiteStatus } from "./workload-status.ts";
 
 const silentAgent = (reason: string): Problem =>
   warning(
@@ -44,6 +45,32 @@ function corruptPageProblems({ site, member: { observed }, recovery }: AgentStat
   const moveFirst = recovery?.role === "primary" ? "'outlast switchover', then " : "";
   const remedy = `run ${moveFirst}'outlast reinitialise ${site} --reason TEXT'`;
   return [unverified("PAGE_CORRUPT", `corrupt page on disk in ${damaged.join(", ")}`, remedy)];
+}
+
+const isLoss = ({ code }: Problem): boolean => code === "FILES_LOST";
+const isDamage = (problem: Problem): boolean => problem.code === "STORAGE_DAMAGED" || isLoss(problem);
+
+/** Names only commands that would be accepted now, and no reseed that would copy the damage. */
+export function withStorageRemedies(sites: readonly SiteStatus[], primary: string | null): SiteStatus[] {
+  const hasSoundPrimary = sites.some(({ site, problems }) => site === primary && !problems.some(isDamage));
+  const hasSuccessor = sites.some(({ canTakeOver }) => canTakeOver === "yes");
+  function remedyAt({ site, problems }: SiteStatus, repair: string): string {
+    const reseed = `run 'outlast reinitialise ${site} --reason TEXT'`;
+    const isLost = problems.some(isLoss);
+    const asStandby = isLost ? reseed : `${repair}, or ${reseed}`;
+    if (site !== primary && hasSoundPrimary) return asStandby;
+    if (site !== primary)
+      return isLost ? "reseed this site once a site with sound files is the primary" : repair;
+    return hasSuccessor
+      ? `run 'outlast switchover', then ${asStandby}`
+      : `no standby can take over now: ${repair}; if every site has lost them, drop the database or restore a backup (docs/how-to/restore.md)`;
+  }
+  return sites.map((site) => ({
+    ...site,
+    problems: site.problems.map((each) =>
+      isDamage(each) ? { ...each, next: remedyAt(site, each.next) } : each,
+    ),
+  }));
 }
 
 /** A primary that answers too slowly may still renew its lease, and a failover without --depose-primary is then refused. */

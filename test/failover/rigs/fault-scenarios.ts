@@ -359,6 +359,31 @@ export const FAULT_SCENARIOS: Readonly<Record<string, FaultScenario>> = {
       return (printed) => sql(standby, "postgres", quoted(printed, /(SELECT pg_wal_replay_resume\(\))/));
     },
   },
+  "replay is paused on all standbys": {
+    problemPattern: /Available +yes[^]*PeerReady +NO/,
+    primary: "stays",
+    apply: async ({ sql, standby, otherStandby }) => {
+      for (const site of [standby, otherStandby]) await sql(site, "postgres", "SELECT pg_wal_replay_pause()");
+      return async (printed) => {
+        for (const site of [standby, otherStandby])
+          await sql(site, "postgres", quoted(printed, /(SELECT pg_wal_replay_resume\(\))/));
+      };
+    },
+  },
+  "a database of the primary loses its map of catalog files": {
+    problemPattern: /database shop cannot be opened.*STORAGE_DAMAGED/,
+    primary: "moves",
+    apply: async (context) => {
+      const [shop] = await context.sql(
+        context.primary,
+        "postgres",
+        "SELECT oid FROM pg_database WHERE datname = 'shop'",
+      );
+      await rm(join(dataOf(context, "primary"), "base", String(shop?.["oid"]), "pg_filenode.map"));
+      return (printed) =>
+        context.outlast(...quoted(printed, /'outlast (reinitialise \w+ --reason TEXT)'/).split(" "));
+    },
+  },
   "failovers are paused and forgotten": {
     problemPattern: /outlast resume/,
     primary: "stays",
@@ -425,7 +450,7 @@ export const FAULT_SCENARIOS: Readonly<Record<string, FaultScenario>> = {
     },
   },
   "clients use up the primary's connections": {
-    warningPattern: /all connections are in use/,
+    problemPattern: /Available +NO .*all connections are in use/,
     primary: "stays",
     apply: async ({ exhaustConnections, primary }) => await exhaustConnections(primary),
   },

@@ -106,7 +106,10 @@ async function drill(agents: RigAgents) {
     async () => (await shell.run("frankfurt", `ls ${tablespace}/PG_*`)).code === 0 || null,
   );
   await hide("frankfurt", tablespace);
-  const causes = await causesAt("frankfurt", "DATABASE_UNUSABLE", 6);
+  const causes = [
+    ...(await causesAt("frankfurt", "DATABASE_UNUSABLE", 5)),
+    ...(await causesAt("frankfurt", "STORAGE_DAMAGED", 1)),
+  ];
   await restore("frankfurt", tablespace);
   await administer(directory, "paris", "postgres", "DROP TABLESPACE fast", "CHECKPOINT"); // a restart rejects an in-place tablespace
   const standbyStatus = await outlast("status", "--timeout", "3000");
@@ -119,6 +122,7 @@ async function drill(agents: RigAgents) {
   const promoted = await servingSite("paris");
   await agents.comeBack("paris");
   await restore("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
+  await outlast("reinitialise", "frankfurt", "--reason", "its tablespace was missing");
   await statusWithExitCode(0);
 
   await hide("london", LOCALE_DIRECTORY);

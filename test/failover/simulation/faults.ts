@@ -1,7 +1,7 @@
 // The faults that a run can inject. Each returns a function that ends it.
 import { DATA_DIRECTORY, type Cluster, type Site } from "./cluster.ts";
 import { removeFiles } from "./fakes/host.ts";
-import type { SimulatedProcess } from "./fakes/machine.ts";
+import type { Machine, SimulatedProcess } from "./fakes/machine.ts";
 import type { Link } from "./fakes/network.ts";
 
 export type Heal = () => void;
@@ -45,8 +45,25 @@ export const SITE_FAULTS = {
   "frozen machine": ({ machine }) => all([...machine.processes].map(pause)),
 } as const satisfies Record<string, Fault>;
 
+const damage =
+  (fileDamage: Machine["fileDamage"]): Fault =>
+  ({ machine }) => {
+    machine.fileDamage = fileDamage;
+    return () => {
+      machine.fileDamage = null;
+    };
+  };
+
+/** Faults that stop new clients of a database that keeps running. */
+export const FILE_FAULTS = {
+  "damaged database": damage("database"),
+  "unreadable catalog": damage("server"),
+  "failing table writes": damage("writes"),
+} as const satisfies Record<string, Fault>;
+
 export const FAULTS = {
   ...SITE_FAULTS,
+  ...FILE_FAULTS,
   "cut link": (site, cluster) =>
     degrade(bothWays(site, cluster, [cluster.world.random.pick(others(site, cluster))]), "cuts"),
   "outgoing packets dropped": (site, cluster) => degrade(outgoing(site, cluster), "cuts"),

@@ -1,5 +1,6 @@
 // Incidents that fix a run's plan, faults and commands. The seed still chooses all timing. Any change to the agent changes what a
 // random seed does, whereas an incident keeps leading to the same corner of the protocol.
+import assert from "node:assert/strict";
 import type { Stage } from "./nemesis.ts";
 import type { Setup } from "./scenario.ts";
 
@@ -19,7 +20,83 @@ const SEALING = /"phase":"sealing"/;
 const NAMED = /"phase":"named"/;
 const ACCEPT_LOSS = { kind: "failover", allowDataLoss: true, to: "frankfurt" } as const;
 
+/** Several times what an agent needs to find damage and to hand over. */
+const WATCH_MS = 40_000;
+
+/** Waits, and throws unless that site is then the primary, after so many changes since the bootstrap. */
+async function expectPrimary({ epoch, sleep }: Stage, site: string, changeCount: number): Promise<void> {
+  await sleep(WATCH_MS);
+  const { phase, primary, epoch: number } = epoch();
+  assert.deepEqual({ phase, primary, number }, { phase: "opened", primary: site, number: 1 + changeCount });
+}
+
 export const INCIDENTS = {
+  "damaged-primary": {
+    ...THREE_SITES,
+    async play(stage) {
+      stage.fail("damaged database", "paris");
+      await expectPrimary(stage, "frankfurt", 1);
+    },
+  },
+  "unreadable-asynchronous-primary": {
+    ...WITNESS,
+    distance: "160 ms",
+    strategy: { mode: "asynchronous", trigger: "automatic" },
+    async play(stage) {
+      stage.fail("unreadable catalog", "paris");
+      await expectPrimary(stage, "frankfurt", 1);
+    },
+  },
+  /** The only standby could not commit without the damaged site, so the other databases would stop too. */
+  "damaged-primary-without-spare": {
+    ...WITNESS,
+    async play(stage) {
+      stage.fail("damaged database", "paris");
+      await expectPrimary(stage, "paris", 0);
+    },
+  },
+  "two-damaged-sites": {
+    ...THREE_SITES,
+    async play(stage) {
+      for (const site of ["paris", "frankfurt"]) stage.fail("damaged database", site);
+      await expectPrimary(stage, "london", 1);
+    },
+  },
+  "all-sites-damaged": {
+    ...THREE_SITES,
+    async play(stage) {
+      for (const site of ["paris", "frankfurt", "london"]) stage.fail("damaged database", site);
+      await expectPrimary(stage, "paris", 0);
+    },
+  },
+  /** Only a primary notices this fault, so each site is tried once. */
+  "no-site-can-write": {
+    ...THREE_SITES,
+    async play(stage) {
+      for (const site of ["paris", "frankfurt", "london"]) stage.fail("failing table writes", site);
+      await expectPrimary(stage, "london", 2);
+    },
+  },
+  "damaged-primary-with-manual-trigger": {
+    ...THREE_SITES,
+    strategy: MANUAL,
+    async play(stage) {
+      stage.fail("damaged database", "paris");
+      await expectPrimary(stage, "paris", 0);
+      stage.command({ kind: "failover" });
+      await expectPrimary(stage, "frankfurt", 1);
+    },
+  },
+  "damaged-primary-in-pause": {
+    ...THREE_SITES,
+    async play(stage) {
+      stage.command({ kind: "pause" });
+      stage.fail("unreadable catalog", "paris");
+      await expectPrimary(stage, "paris", 0);
+      stage.command({ kind: "switchover", to: "london" });
+      await expectPrimary(stage, "london", 1);
+    },
+  },
   "distant-deposition": {
     ...THREE_SITES,
     distance: "160 ms",

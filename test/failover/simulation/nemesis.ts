@@ -3,7 +3,7 @@
 import type { EpochRecord } from "../../../src/core/failover/epoch-records.ts";
 import { type Cluster, type Site } from "./cluster.ts";
 import { raftAt, storeServerAt } from "./fakes/store-server.ts";
-import { type FaultName, FAULTS, type Heal, SITE_FAULTS } from "./faults.ts";
+import { type FaultName, FAULTS, FILE_FAULTS, type Heal, SITE_FAULTS } from "./faults.ts";
 import type { Operator, Request } from "./operator.ts";
 import type { Oracle } from "./oracle.ts";
 
@@ -60,6 +60,8 @@ const CONDITION_POLL_MS = 10;
 const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
 const SITE_FAULT_NAMES = Object.keys(SITE_FAULTS) as FaultName[];
 const LASTING_FAULT_NAMES: readonly FaultName[] = [...SITE_FAULT_NAMES, "paused database", "paused agent"];
+/** About as long as an agent takes to act on it, so that some end before the handover, some during it and some after. */
+const FILE_FAULT_MIN_MS = 8_000;
 const STEPS_MAX = 7;
 /** The stages of a recovery. Each is chosen equally often, however few milestones it has. */
 const RECOVERY_STAGES = [
@@ -106,7 +108,12 @@ export async function injectFaults(
     const name = random.pick(random.below(3) === 0 ? SITE_FAULT_NAMES : FAULT_NAMES);
     // No plan promises to survive the loss of two disks, or of one together with the store's only voter.
     const mayLoseDisk = scenario.layout !== "two sites" && faults.every((each) => each.name !== "lost disk");
-    return inject(name === "lost disk" && !mayLoseDisk ? "power loss" : name, site, false);
+    return inject(
+      name === "lost disk" && !mayLoseDisk ? "power loss" : name,
+      site,
+      false,
+      name in FILE_FAULTS ? FILE_FAULT_MIN_MS : 0,
+    );
   }
 
   function chooseRequest(): Request {

@@ -22,7 +22,8 @@ import { backupSlotsAbove, releaseBackupSlotSql } from "../backup/slot-limit.ts"
 import { walFreeBytes } from "../replication/catch-up-slot.ts";
 import { postgresqlPeerOptions, startAgentRolePool } from "../connection/agent-pool.ts";
 import { postmasterPid } from "../data/control-data.ts";
-import { serverErrorOf, type PostgresqlServerError } from "../connection/errors.ts";
+import { serverErrorOf } from "../connection/errors.ts";
+import { isDiskFull, isLossOfFiles, isStorageDamage } from "../connection/storage-errors.ts";
 import { AGENT_ROLE, postgresqlLayout, OUTLAST_DATABASE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { readUserConfigPaths } from "../config/user-config.ts";
@@ -89,7 +90,9 @@ function notExamined(
   const error = serverErrorOf(reply);
   const { code } = error;
   // A backend opens its catalogs for writing, so on a read-only disk it fails before the first query.
-  if (isStorageError(error))
+  if (isStorageDamage(error))
+    return { kind: "damaged", cause: failure.what, hasLostFiles: isLossOfFiles(error) };
+  if (isDiskFull(error))
     return { kind: "examined", problems: [], writeError: failure.what, processes: [], walHolders: [] };
   if (code === NOT_ACCEPTING || code === "ECONNREFUSED") return { kind: "closed", cause: failure.what };
   if (code === TOO_MANY_CONNECTIONS) return examined(connectionsExhausted(isPrimary));
@@ -151,7 +154,8 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     const written = writes ? await writeProbe(connection, signal) : terminated;
     if (written.kind !== "done" && signal.aborted) return { kind: "slow" };
     const failureMessage = written.kind === "done" ? null : written.failure.what;
-    const writeError = isStorageError(serverErrorOf(written)) ? failureMessage : null;
+    const error = serverErrorOf(written);
+    const writeError = isDiskFull(error) || isStorageDamage(error) ? failureMessage : null;
     if (failureMessage !== null && writeError === null)
       problems.push(
         failing(
@@ -229,8 +233,12 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
       };
     }
     const { code } = serverErrorOf(reply);
-    // The peer reports these two errors itself.
-    if (code === TOO_MANY_CONNECTIONS || code === INSUFFICIENT_PRIVILEGE)
+    // The peer reports these errors itself.
+    if (
+      code === TOO_MANY_CONNECTIONS ||
+      code === INSUFFICIENT_PRIVILEGE ||
+      isStorageDamage(serverErrorOf(reply))
+    )
       return { kind: "answered", problems: [] };
     if (!isLoginRefused(code)) return { kind: "unreachable", cause: reply.failure.what };
     const problem = failing(
@@ -349,10 +357,6 @@ const EMPTY = `SET LOCAL synchronous_commit = local; DO $$ BEGIN
     LOCK ${TABLE} NOWAIT; TRUNCATE ${TABLE};
   END IF;
 EXCEPTION WHEN lock_not_available THEN NULL; END $$`;
-
-/** disk_full and io_error. A read-only file system or a wrong owner has other codes, but comes from the storage manager too. */
-const isStorageError = ({ code, file }: PostgresqlServerError): boolean =>
-  code === "53100" || code === "58030" || file === "md.c";
 
 /** `connection` must be to Outlast's own database on a primary. */
 async function writeProbe(connection: PostgresqlPool, signal: AbortSignal): Promise<Outcome<unknown>> {

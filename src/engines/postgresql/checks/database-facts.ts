@@ -3,6 +3,7 @@
 // Replication copies the catalogs, but not what they refer to on the host: locales, libraries and directories.
 import * as z from "zod";
 import { impairmentProblem, type Problem, warning } from "../../../core/problem.ts";
+import { storageDamageProblem } from "../../../core/failover/storage-damage.ts";
 import { OUTLAST_DATABASE } from "../layout.ts";
 
 /** A connection limit of -2 marks a database whose DROP DATABASE was interrupted. */
@@ -18,6 +19,16 @@ export const DATABASE_LIST_SQL = `SELECT json_build_object(
   'missingTablespaces', (SELECT coalesce(json_agg(spcname ORDER BY spcname), '[]') FROM pg_tablespace t WHERE t.oid >= 16384
     AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_tblspc/' || t.oid, true, false) AS entry WHERE entry ~ '^PG_'))
 )::text AS facts`;
+
+/**
+ * Names the databases whose pg_filenode.map is missing or empty, and fails if one cannot be read. A lost, unmounted or unreadable
+ * directory thus shows at the cost of reading one byte, long before it is that database's turn to be opened.
+ */
+export const MISSING_MAPS_SQL = `SELECT datname AS name FROM pg_database, pg_control_system()
+WHERE datallowconn AND coalesce(length(pg_read_binary_file(concat(
+  CASE WHEN dattablespace = 1663 THEN 'base' ELSE concat('pg_tblspc/', dattablespace, '/PG_',
+    current_setting('server_version_num')::int / 10000, '_', catalog_version_no) END,
+  '/', oid, '/pg_filenode.map'), 0, 1, true)), 0) = 0`;
 
 export const databaseList = z.object({
   /** `version` and `settings` change if the database is recreated or altered. */
@@ -91,12 +102,15 @@ export const unusableDatabaseProblem = (cause: string): Problem =>
   impairmentProblem(
     "DATABASE_UNUSABLE",
     cause,
-    "install the missing locale or library on this site, or restore the missing directory; PostgreSQL may need 'outlast restart' to see a new locale",
+    "install the missing locale or library on this site; PostgreSQL may need 'outlast restart' to see a new locale",
   );
 
 export const tablespaceProblems = ({ missingTablespaces }: DatabaseList): Problem[] =>
   missingTablespaces.map((name) =>
-    unusableDatabaseProblem(`the directory of tablespace ${name} is missing or empty`),
+    storageDamageProblem({
+      cause: `the directory of tablespace ${name} is missing or empty`,
+      hasLostFiles: true,
+    }),
   );
 
 export function databaseProblems(database: string, facts: DatabaseFacts): Problem[] {

@@ -1,14 +1,16 @@
 // Opens each user database at this site, as a client would after a promotion (database-facts.ts).
 //
 // A connection costs the server about as much as all other checks together. A database is therefore opened when it is new
-// or altered, after a restart, and otherwise in turn, one per run.
+// or altered, after a restart, when its directory seems to have gone, and otherwise in turn, one per run.
 import { failing, isFailing, type Problem } from "../../../core/problem.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import type { DatabaseChecks, MemberSpec } from "../../contracts/engine.ts";
+import type { DatabaseChecks, DatabaseDamage, MemberSpec } from "../../contracts/engine.ts";
+import { isStorageDamageProblem, storageDamageProblem } from "../../../core/failover/storage-damage.ts";
 import { startAgentRolePool, startDatabasePool } from "../connection/agent-pool.ts";
 import { serverErrorOf } from "../connection/errors.ts";
 import type { PostgresqlPool } from "../connection/pool.ts";
+import { isLossOfFiles, isStorageDamage } from "../connection/storage-errors.ts";
 import { OUTLAST_DATABASE } from "../layout.ts";
 import {
   compareWithCollationsSql,
@@ -18,6 +20,7 @@ import {
   type DatabaseList,
   databaseList,
   databaseProblems,
+  MISSING_MAPS_SQL,
   tablespaceProblems,
   unusableDatabaseProblem,
 } from "./database-facts.ts";
@@ -30,12 +33,16 @@ export interface PostgresqlDatabaseChecks extends DatabaseChecks {
 interface Subject {
   /** Changes if an earlier result no longer applies. */
   readonly key: string;
+  /** Absent if the subject is a role's settings. */
+  readonly database?: string;
   /** Resolves to null if the check was inconclusive. */
   readonly check: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
 }
 
 interface SubjectState {
   readonly problems: readonly Problem[] | null;
+  /** `problems` is the result for the engine's present process, whose data may have been replaced. */
+  readonly isCurrent: boolean;
   readonly dueAtMs: number;
   /** Consecutive attempts that timed out. */
   readonly timeouts: number;
@@ -61,8 +68,7 @@ export const sessionSettings = (hasLoginTriggers: boolean): string[] => [
  * checks report those that persist.
  */
 const INCONCLUSIVE = /^(?:08|25|28|40|42501|53|55P03|57)/;
-/** For a superuser's login, this means that the server cannot read the database's files. */
-const PERMISSION_DENIED = "42501";
+/** For a database that pg_database still lists afterwards, this means that its directory is missing. */
 const NO_SUCH_DATABASE = "3D000";
 const SQL_STATE = /^(?=.*\d)[0-9A-Z]{5}$/;
 
@@ -78,20 +84,19 @@ function failureProblems(
   subject: string,
   outcome: Exclude<Outcome<unknown>, { kind: "done" }>,
 ): Problem[] | null {
-  const { code = "", detail } = serverErrorOf(outcome);
-  const isUnreadable = code === PERMISSION_DENIED && outcome.failure.code === "NO_CONNECTION";
-  if (!SQL_STATE.test(code) || (INCONCLUSIVE.test(code) && !isUnreadable)) return null;
-  return [
-    unusableDatabaseProblem(
-      `${subject}: ${outcome.failure.what}${detail === undefined ? "" : ` (${detail})`}`,
-    ),
-  ];
+  const error = serverErrorOf(outcome);
+  const { code = "", detail } = error;
+  const cause = `${subject}: ${outcome.failure.what}${detail === undefined ? "" : ` (${detail})`}`;
+  if (isStorageDamage(error) || code === NO_SUCH_DATABASE)
+    return [storageDamageProblem({ cause, hasLostFiles: isLossOfFiles(error) })];
+  return !SQL_STATE.test(code) || INCONCLUSIVE.test(code) ? null : [unusableDatabaseProblem(cause)];
 }
 
 export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): PostgresqlDatabaseChecks {
   let databaseListing: DatabaseList | null = null;
   let states = new Map<string, SubjectState>();
   let checkedProcess: string | null = null;
+  let previousSuspects: readonly string[] = [];
 
   async function checkDatabase(name: string, signal: AbortSignal): Promise<Problem[] | null> {
     const options = sessionSettings(databaseListing?.hasLoginTriggers === true);
@@ -121,6 +126,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   const subjectsOf = ({ databases, preloads }: DatabaseList): Subject[] => [
     ...databases.map((each) => ({
       key: JSON.stringify(each),
+      database: each.name,
       check: (signal: AbortSignal) => checkDatabase(each.name, signal),
     })),
     ...preloads.map((each) => ({
@@ -135,12 +141,34 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
       databaseListing = databaseList.parse(JSON.parse(String(reply.value[0]?.["facts"])));
   }
 
+  const subjects = (): Subject[] => (databaseListing === null ? [] : subjectsOf(databaseListing));
+  const subjectsNamed = (names: readonly string[]): Subject[] =>
+    subjects().filter(({ database }) => database !== undefined && names.includes(database));
+
+  /** Makes the databases due whose files have just become suspect. An unreadable file makes all suspect, because only the message names it. */
+  async function hastenSuspects(connection: PostgresqlPool, signal: AbortSignal): Promise<void> {
+    const reply = await connection.query({ text: MISSING_MAPS_SQL, readOnly: true }, signal);
+    if (signal.aborted) return;
+    const suspects =
+      reply.kind === "done"
+        ? reply.value.map(({ name }) => String(name))
+        : (databaseListing?.databases.map(({ name }) => name) ?? []);
+    for (const { key } of subjectsNamed(suspects.filter((name) => !previousSuspects.includes(name)))) {
+      const state = states.get(key);
+      if (state !== undefined) states.set(key, { ...state, dueAtMs: 0 });
+    }
+    previousSuspects = suspects;
+  }
+
   async function listAgain(signal: AbortSignal): Promise<void> {
     await using connection = startAgentRolePool(member, 1);
     await list(connection, signal);
   }
 
-  async function checkSubject({ key, check }: Subject, signal: AbortSignal): Promise<void> {
+  async function checkSubject(
+    { key, check }: Subject,
+    signal: AbortSignal,
+  ): Promise<readonly Problem[] | null> {
     const problems = await check(signal);
     const previous = states.get(key);
     const timeouts = problems === null && signal.aborted ? (previous?.timeouts ?? 0) + 1 : 0;
@@ -152,22 +180,25 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     if (isUnusable(problems) && !isUnusable(previous?.problems ?? null)) await listAgain(signal);
     states.set(key, {
       problems: problems ?? previous?.problems ?? null,
+      isCurrent: problems !== null || previous?.isCurrent === true,
       dueAtMs: clock.nowMs() + waitMs,
       timeouts,
     });
+    return problems;
   }
 
-  async function checkInOrder(subjects: readonly Subject[], signal: AbortSignal): Promise<void> {
+  async function checkInOrder(due: readonly Subject[], signal: AbortSignal): Promise<void> {
     const deadlineMs = clock.nowMs() + RUN_MS;
-    for (const subject of subjects)
+    for (const subject of due)
       if (!signal.aborted && clock.nowMs() < deadlineMs) await checkSubject(subject, signal);
   }
 
   /** Returns the listed subjects that are due by then, the most overdue first. */
   function dueBy(timeMs: number): Subject[] {
     const dueAtMs = ({ key }: Subject) => states.get(key)?.dueAtMs ?? 0;
-    const subjects = databaseListing === null ? [] : subjectsOf(databaseListing);
-    return subjects.filter((each) => dueAtMs(each) <= timeMs).toSorted((a, b) => dueAtMs(a) - dueAtMs(b));
+    return subjects()
+      .filter((each) => dueAtMs(each) <= timeMs)
+      .toSorted((a, b) => dueAtMs(a) - dueAtMs(b));
   }
 
   function findings(): { readonly problems: readonly Problem[]; readonly isComplete: boolean } {
@@ -181,11 +212,47 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     };
   }
 
+  function damage(process: string): DatabaseDamage | null {
+    if (process !== checkedProcess || databaseListing === null) return null;
+    const found = subjects().flatMap(({ key, database }) => {
+      const state = states.get(key);
+      const problems = state?.isCurrent === true ? (state.problems ?? []) : [];
+      return problems.filter(isStorageDamageProblem).map((problem) => ({ problem, database }));
+    });
+    const problems = [
+      ...tablespaceProblems(databaseListing).filter(isStorageDamageProblem),
+      ...found.map(({ problem }) => problem),
+    ];
+    if (problems[0] === undefined) return null;
+    return {
+      cause: problems[0].what,
+      hasLostFiles: problems.some(({ hasLostFiles }) => hasLostFiles),
+      databases: found.flatMap(({ database }) => database ?? []),
+    };
+  }
+
   return {
-    list,
+    damage,
+    async list(connection, signal) {
+      await list(connection, signal);
+      await hastenSuspects(connection, signal);
+    },
+    async examineNamed(names, signal) {
+      await listAgain(signal);
+      const results: (readonly Problem[] | null)[] = [];
+      for (const subject of subjectsNamed(names)) results.push(await checkSubject(subject, signal));
+      const isComplete = results.length === new Set(names).size && !results.includes(null);
+      return [
+        ...results.flatMap((problems) => problems ?? []),
+        ...findings().problems.filter(isStorageDamageProblem),
+        ...(isComplete ? [] : [NOT_ALL_CHECKED]),
+      ];
+    },
     async examine(process, signal) {
       if (process !== checkedProcess || databaseListing === null) {
-        states = new Map([...states].map(([key, state]) => [key, { ...state, dueAtMs: 0, timeouts: 0 }]));
+        states = new Map(
+          [...states].map(([key, state]) => [key, { ...state, isCurrent: false, dueAtMs: 0, timeouts: 0 }]),
+        );
         checkedProcess = process;
         await listAgain(signal);
       }

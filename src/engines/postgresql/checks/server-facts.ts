@@ -24,6 +24,8 @@ const SLOT_AGE_MAX = 10_000;
 /** pg_file_settings has the value that the server will use after a promotion; a standby's own session is read-only anyway. */
 export const SERVER_FACTS_SQL = `WITH written AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT json_build_object(
   'inRecovery', pg_is_in_recovery(),
+  -- Fails if pg_control cannot be read. The server would crash at its next checkpoint.
+  'controlVersion', (SELECT pg_control_version FROM pg_control_system()),
   'inOwnDatabase', current_database() = '${OUTLAST_DATABASE}',
   'readOnly', coalesce((SELECT setting ~* '^(on|t|y|1)' FROM written
     WHERE name = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1), false),

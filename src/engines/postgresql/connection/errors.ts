@@ -68,6 +68,8 @@ export interface PostgresqlServerError {
   readonly code?: string;
   /** The PostgreSQL source file that raised the error. */
   readonly file?: string;
+  /** The function in that file. */
+  readonly routine?: string;
   readonly detail?: string;
 }
 

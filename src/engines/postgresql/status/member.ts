@@ -12,6 +12,9 @@ import type {
   CollationMismatch,
 } from "../../contracts/engine.ts";
 import { type PostgresqlAgentPool, startAgentRolePool } from "../connection/agent-pool.ts";
+import { serverErrorOf } from "../connection/errors.ts";
+import { isStorageDamage } from "../connection/storage-errors.ts";
+import { postgresqlLiteral } from "../literal.ts";
 import { WAL_PAGE_BYTES } from "../data/control-data.ts";
 import {
   type WalEpochs,
@@ -81,9 +84,11 @@ export const WEAK_SUBSCRIPTIONS_SQL = `ARRAY(SELECT subname FROM pg_subscription
 const ALTERED_SQL = `(SELECT coalesce(json_agg(lower(name)), '[]') FROM pg_file_settings
   WHERE sourcefile LIKE '%postgresql.auto.conf' AND lower(name) IN ('primary_conninfo', 'synchronous_standby_names'))`;
 
+const SYSTEM_SQL = "(SELECT system_identifier::text FROM pg_control_system())";
+
 /** It has no parameter, because the server would then plan it again for at least its first five executions in each session. */
-const observeSql = (checksOverrides: boolean): string => `SELECT json_build_object(
-  'system', (SELECT system_identifier::text FROM pg_control_system()),
+const observeSql = (checksOverrides: boolean, systemSql = SYSTEM_SQL): string => `SELECT json_build_object(
+  'system', ${systemSql},
   'version', substring(current_setting('server_version') FROM '^[0-9.]+'),
   'inRecovery', pg_is_in_recovery(),
   'timeline', timeline,
@@ -130,6 +135,11 @@ const observeSql = (checksOverrides: boolean): string => `SELECT json_build_obje
 
 const OBSERVE = { name: "observe", text: observeSql(false), readOnly: true };
 const OBSERVE_WITH_OVERRIDES = { name: "observe-overrides", text: observeSql(true), readOnly: true };
+/** A primary that cannot read pg_control must still report its position and standbys, or it could not hand over. */
+const observeWithoutControlFile = (system: string) => ({
+  text: observeSql(false, `${postgresqlLiteral(system)}::text`),
+  readOnly: true,
+});
 
 /** An adopted standby needs its own primary_conninfo until the primary has been adopted. */
 async function unexpectedOverrides(names: string[], memberDirectory: string | undefined): Promise<string[]> {
@@ -203,11 +213,12 @@ export async function queryStatus<T>(
   schema: z.ZodType<T>,
   signal: AbortSignal,
   timeoutMs = OBSERVE_TIMEOUT_MS,
-): Promise<{ readonly data: T } | { readonly reason: string }> {
+): Promise<{ readonly data: T } | { readonly reason: string; readonly isDamaged?: boolean }> {
   const rows = await withTimeout(timeoutMs, signal, (timeoutSignal) =>
     connections.query(query, timeoutSignal),
   );
-  if (rows.kind !== "done") return { reason: rows.failure.what };
+  if (rows.kind !== "done")
+    return { reason: rows.failure.what, isDamaged: isStorageDamage(serverErrorOf(rows)) };
   const parsed = schema.safeParse(JSON.parse(String(rows.value[0]?.["seen"])));
   return parsed.success
     ? parsed
@@ -235,6 +246,8 @@ export function attachPostgresql(
     "session",
     member.listenAddress === undefined ? member : {},
   );
+  /** The system identifier, if the member was a primary when it last answered. */
+  let primarySystem: string | null = null;
   const collationMismatches = watchCollations(connections, clock);
   const settingsOf = member.hasUserDatabases === true ? watchSiteSettings(connections, clock) : () => null;
   return {
@@ -242,8 +255,17 @@ export function attachPostgresql(
       const sinceMs = clock.nowMs();
       const checksOverrides = overrides === null || sinceMs - overrides.atMs >= ALTERED_EVERY_MS;
       const query = checksOverrides ? OBSERVE_WITH_OVERRIDES : OBSERVE;
-      const seen = await queryStatus(connections, query, statusRow, signal, timeoutMs);
+      let seen = await queryStatus(connections, query, statusRow, signal, timeoutMs);
+      if ("reason" in seen && seen.isDamaged === true && primarySystem !== null)
+        seen = await queryStatus(
+          connections,
+          observeWithoutControlFile(primarySystem),
+          statusRow,
+          signal,
+          timeoutMs,
+        );
       if ("reason" in seen) return { kind: "unknown", reason: seen.reason, sinceMs };
+      primarySystem = seen.data.inRecovery ? null : seen.data.system;
       if (seen.data.altered !== null)
         overrides = {
           settings: await unexpectedOverrides(seen.data.altered, member.memberDirectory),

@@ -175,7 +175,7 @@ function addSiteCheckRoute(app: FastifyInstance, checkSite: SiteCheck): void {
     const denial = checkMachineAccess(requestPrincipal(request.raw));
     if (denial !== null) return send(reply, 403, denial);
     const parsed = siteCheckRequestSchema.safeParse(request.body);
-    const check = parsed.success ? checkSite(parsed.data.site) : null;
+    const check = parsed.success ? checkSite(parsed.data.site, parsed.data.databases) : null;
     return check === null
       ? send(reply, 400, { error: "the request must name a data site of the plan" })
       : send(reply, 200, { failure: await check });

@@ -86,6 +86,7 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
     problems: context.problems.all(),
     verifiedAtMs: context.readiness.verifiedAtMs(),
     passwordRevision: context.readiness.passwordRevision(),
+    hasFailedAsPrimary: context.readiness.hasFailedAsPrimary(),
     leaseLapses: lease.lapseCount(),
     outageReason: context.readiness.outage() ?? clientPath.refusal("read-write"),
     isReadPortBlocked: clientPath.refusal("read-only") !== null,

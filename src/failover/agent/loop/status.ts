@@ -55,6 +55,7 @@ export interface AgentObservations {
   readonly passwordRevision: number | null;
   /** Why the engine cannot serve new clients although it responds to the agent. */
   readonly outageReason: string | null;
+  readonly hasFailedAsPrimary: boolean;
   /** The site's own probe cannot get through the read-only port. */
   readonly isReadPortBlocked: boolean;
   /** The operator decision that this site is waiting for, or null if there is none. */
@@ -145,6 +146,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
         ageMs: ageSinceMs(nowMs, observations.verifiedAtMs),
         problems: observations.problems.map(siteProblemJson),
         passwordRevision: observations.passwordRevision,
+        ...(observations.hasFailedAsPrimary ? { hasFailedAsPrimary: true } : {}),
       },
       role: state.member.role,
       sealedEpoch: metadata.sealedEpoch,

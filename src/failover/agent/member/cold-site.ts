@@ -43,7 +43,12 @@ export function startColdSite(options: ColdSiteOptions): ColdSite {
     await member.stop(DEMOTE_GRACE_MS);
     await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     await clearDataDirectory(engine, spec.memberDirectory, asideDirectory);
-    await metadataFile.update(() => ({ following: null, attached: null, promoted: null }));
+    await metadataFile.update(() => ({
+      following: null,
+      attached: null,
+      promoted: null,
+      hasLostFiles: undefined,
+    }));
     const what = `the old data directory was moved to ${asideDirectory}: it may contain writes that no other site has`;
     log.warning(what);
     return what;

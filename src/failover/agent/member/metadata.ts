@@ -29,6 +29,8 @@ const metadataSchema = z.object({
   mayHaveDivergentData: z.boolean().default(false),
   /** A rewind or clone has begun, or the data was set aside, since the last attachment or promotion. Divergent transactions may be gone without a count. */
   mayHaveDiscardedWrites: z.boolean().default(false),
+  /** Database files were missing or corrupt, and the data has not been replaced since (../readiness/lost-files.ts). */
+  hasLostFiles: z.literal(true).optional(),
   /** Why an operator has fenced this site, or null if it is not fenced. */
   fencedBecause: z.string().nullable().default(null),
   /** How this site attached to its current source. Null if it has had none since its data was discarded. */

@@ -13,6 +13,7 @@ import {
 const fine = { kind: "examined", problems: [], writeError: null, processes: [], walHolders: [] } as const;
 const probe = (examination: SiteCheckResult, at: number, more: Partial<EngineProbe> = {}): EngineProbe => ({
   examination,
+  damage: null,
   startedAtMs: at * 3_000,
   endedAtMs: (at + 1) * 3_000,
   hasListenerForked: false,
@@ -62,4 +63,17 @@ test("one stored write ends an outage of the disk", () => {
   const full = { ...fine, writeError: "No space left on device" };
   assert.equal(after([full, full])?.kind, "cannot-store");
   assert.equal(isOutageActionDue(after([full, full, fine, full]), 700), false);
+});
+
+test("damage to one database is a partial outage, and to the server a total one", () => {
+  const damage = { cause: "database shop cannot be opened", databases: ["shop"], hasLostFiles: true };
+  const partial = after(times(2, fine), { damage });
+  assert.equal(isOutageActionDue(partial, 700), true);
+  assert.deepEqual([partial?.kind, partial?.isPartial, partial?.databases], ["damaged", true, ["shop"]]);
+  assert.deepEqual(probeProblems(probe(fine, 2, { damage }), partial, 1), []);
+  const unreadable = { kind: "damaged", cause: "Permission denied", hasLostFiles: false } as const;
+  const total = after(times(2, unreadable));
+  assert.equal(total?.isPartial, false);
+  const [problem] = probeProblems(probe(unreadable, 2), total, 1) ?? [];
+  assert.deepEqual([problem?.code, problem?.promotion], ["STORAGE_DAMAGED", "last-resort"]);
 });

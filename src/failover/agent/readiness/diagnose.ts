@@ -1,13 +1,17 @@
 // Decides from a series of probes whether the engine is broken or only overloaded. Pure.
 //
-// Only two conditions lead to an action, because only they cannot be caused by load:
+// Only three conditions lead to an action, because only they cannot be caused by load:
 //   hung          new connections fail, and the listener has not started a process meanwhile or is stuck in a shutdown
 //   cannot store  a write fails with an error of the disk
+//   damaged       the server or a database cannot be opened, because a file is missing, unreadable or corrupt
 import { failing, type Problem } from "../../../core/problem.ts";
-import type { SiteCheckResult } from "../../../engines/contracts/engine.ts";
+import type { DatabaseDamage, SiteCheckResult } from "../../../engines/contracts/engine.ts";
+import { storageDamageProblem } from "../../../core/failover/storage-damage.ts";
 
 export interface EngineProbe {
   readonly examination: SiteCheckResult;
+  /** What the check of the databases last found. */
+  readonly damage: DatabaseDamage | null;
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   /** The listener has started a process during the probe. */
@@ -17,14 +21,18 @@ export interface EngineProbe {
 }
 
 export interface EngineOutage {
-  readonly kind: "hung" | "cannot-store";
+  readonly kind: "hung" | "cannot-store" | "damaged";
   readonly cause: string;
+  /** Some of the damaged databases, which a successor must be able to open. */
+  readonly databases: readonly string[];
+  /** The clients of other databases can still work. */
+  readonly isPartial: boolean;
   readonly sinceMs: number;
   readonly durationMs: number;
   readonly probeCount: number;
 }
 
-function symptomOf({
+function serverSymptomOf({
   examination,
   hasListenerForked,
   hasWorkingSession,
@@ -35,7 +43,20 @@ function symptomOf({
     return { kind: "hung", cause: `the server refuses new connections: ${examination.cause}` };
   if (examination.kind === "examined" && examination.writeError !== null)
     return { kind: "cannot-store", cause: `the server cannot store a write: ${examination.writeError}` };
+  if (examination.kind === "damaged")
+    return { kind: "damaged", cause: `the server cannot open its files: ${examination.cause}` };
   return null;
+}
+
+/** A standby opens this many within the time limit of one check. */
+const NAMED_DATABASES_MAX = 8;
+
+function symptomOf(probe: EngineProbe): Omit<EngineOutage, "sinceMs" | "durationMs" | "probeCount"> | null {
+  const { damage } = probe;
+  const databases = damage?.databases.slice(0, NAMED_DATABASES_MAX) ?? [];
+  const symptom = serverSymptomOf(probe);
+  if (symptom !== null) return { ...symptom, databases, isPartial: false };
+  return damage === null ? null : { kind: "damaged", cause: damage.cause, databases, isPartial: true };
 }
 
 /** Returns the outage that this probe begins or continues, or null if there is none. */
@@ -62,7 +83,13 @@ const ACT_AFTER_MS = 5_000;
 export const isOutageActionDue = (outage: EngineOutage | null, silenceMs: number): outage is EngineOutage =>
   isOutageConfirmed(outage) && outage.durationMs >= Math.max(ACT_AFTER_MS, silenceMs);
 
-/** Returns null if the probe was inconclusive. */
+export function filesFoundBy({ examination, damage }: EngineProbe): "lost" | "sound" | "unknown" {
+  if (damage?.hasLostFiles === true || (examination.kind === "damaged" && examination.hasLostFiles))
+    return "lost";
+  return examination.kind === "examined" && damage === null ? "sound" : "unknown";
+}
+
+/** Returns null if the probe was inconclusive. The check of the databases reports a partial outage. */
 export function probeProblems(
   { examination }: EngineProbe,
   outage: EngineOutage | null,
@@ -77,8 +104,10 @@ export function probeProblems(
         `kill process ${pid} with 'kill -KILL ${pid}'; the agent then restarts the server`,
       ),
     ];
-  if (outage !== null)
+  if (outage?.kind === "cannot-store")
     return [failing("CANNOT_STORE", outage.cause, "free disk space, or repair the disk"), ...problems];
+  if (examination.kind === "damaged")
+    return [storageDamageProblem({ ...examination, cause: outage?.cause ?? examination.cause })];
   if (examination.kind === "examined") return problems;
   if (examination.kind === "closed") return null;
   return [

@@ -1,26 +1,22 @@
 // Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
-import { problemFromSiteJson } from "../../../core/api/site-problem.ts";
 import { failing, type Problem } from "../../../core/problem.ts";
-import { isReadinessVerified } from "../../../core/api/agent.ts";
 import type { EngineChecks, WalHolder } from "../../../engines/contracts/engine.ts";
-import {
-  bestSwitchoverTarget,
-  ignoringSharedImpairments,
-} from "../../state-machine/workflows/switchover-target.ts";
+import { NO_SERVICE, recordService } from "../../state-machine/workflows/storage-handover.ts";
 import { processActivity } from "../../../platform/runtime/process-identity.ts";
-import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { servedEpoch } from "../member/commit-probe.ts";
-import { type ClusterStateOptions, readClusterState } from "../operations/cluster-state.ts";
 import {
+  filesFoundBy,
   isOutageConfirmed,
   isOutageActionDue,
   nextOutage,
   type EngineOutage,
   probeProblems,
 } from "./diagnose.ts";
+import { handOver, type HandOverOptions } from "./hand-over.ts";
+import { openLostFilesRecord } from "./lost-files.ts";
 
-export interface EngineCheckOptions extends AgentContext, Pick<ClusterStateOptions, "fullPlan"> {
+export interface EngineCheckOptions extends HandOverOptions {
   readonly checks: EngineChecks;
   readonly poller: Pick<MemberPoller, "observed">;
 }
@@ -30,13 +26,18 @@ export interface EngineCheck {
   readonly run: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
   /** What a result applies to. A check of a standby writes nothing, so it does not vouch for the same process as primary. */
   readonly subject: () => string;
-  /** Why the engine cannot serve clients although it responds to the agent, or null if no outage is known. */
+  /** Why the engine cannot serve any new client although it responds to the agent, or null if no such outage is known. */
   readonly outage: () => string | null;
+  /** Its storage had failed when this site was last the primary. */
+  readonly hasFailedAsPrimary: () => boolean;
   readonly walHolders: () => readonly WalHolder[];
 }
 
 /** For a server that only waits for its sessions to end. A hung one is killed after this time. */
 const SHUTDOWN_GRACE_MS = 1_000;
+
+/** A database that is being dropped is gone from the next list, and one that is opened again by then has a new result. */
+const LOSS_CONFIRMED_MS = 5_000;
 
 const stoppedProblems = (processes: readonly { readonly pid: number; readonly name: string }[]): Problem[] =>
   processes
@@ -54,33 +55,17 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
   let outage: EngineOutage | null = null;
   let outageProcess: string | null = null;
   let walHolders: readonly WalHolder[] = [];
-
-  async function handOver(cause: string): Promise<void> {
-    const { standbys, statuses } = await readClusterState(options);
-    const ownStatus = statuses.get(options.site);
-    const ownProblems =
-      (typeof ownStatus === "object" ? ownStatus.recovery?.readiness?.problems : undefined) ?? [];
-    const target = bestSwitchoverTarget(
-      standbys
-        .filter(({ name }) => {
-          const status = statuses.get(name);
-          return typeof status === "object" && isReadinessVerified(status.recovery?.readiness);
-        })
-        .map((standby) => ignoringSharedImpairments(standby, ownProblems.map(problemFromSiteJson))),
-    );
-    if (typeof target !== "string") return; // no site can take over; the status shows the problem
-    log.error(`${cause}; switching over to ${target}`);
-    decisions.dispatch({ kind: "release", successor: target });
-  }
+  let service = NO_SERVICE;
+  const lostFiles = openLostFilesRecord(options);
 
   /** If failovers are manual, a primary is left alone, because its open sessions may still work. */
-  async function handleOutage({ kind, cause }: EngineOutage): Promise<void> {
+  async function handleOutage(due: EngineOutage): Promise<void> {
     const state = decisions.state();
     const isPrimary = servedEpoch(state) !== null;
     if (state.view?.control?.value.paused === true || (isPrimary && plan.trigger === "human")) return;
-    if (kind === "cannot-store")
-      return isPrimary && checks.standbys !== undefined ? await handOver(cause) : undefined;
-    log.error(`${cause}; restarting the database`);
+    if (due.kind !== "hung")
+      return isPrimary && checks.standbys !== undefined ? await handOver(options, due, service) : undefined;
+    log.error(`${due.cause}; restarting the database`);
     await member.restart(SHUTDOWN_GRACE_MS);
   }
 
@@ -93,6 +78,8 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     const process = member.process();
     if (process !== outageProcess) [outage, outageProcess] = [null, process];
     const isPrimary = isServing();
+    lostFiles.report();
+    if (!isPrimary) service = recordService(service, "not primary", clock.nowMs());
     // The status already shows an engine that is down.
     if (process === null || (checks.standbys === undefined && !isPrimary)) {
       outage = null;
@@ -105,12 +92,21 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     if (member.process() !== process || options.signal.aborted) return null;
     const probe = {
       examination,
+      damage: checks.databases?.damage(process) ?? null,
       startedAtMs,
       endedAtMs: clock.nowMs(),
       hasListenerForked: processActivity(pid)?.pageFaults !== activityBefore?.pageFaults,
       hasWorkingSession: poller.observed().kind === "known",
     };
     outage = nextOutage(outage, probe);
+    const hasStorageFailed = outage !== null && outage.kind !== "hung";
+    if (isPrimary && (hasStorageFailed || examination.kind === "examined"))
+      service = recordService(service, hasStorageFailed ? "failed" : "sound", probe.endedAtMs);
+    await lostFiles.note({
+      files: filesFoundBy(probe),
+      isConfirmed: isOutageConfirmed(outage) && outage.durationMs >= LOSS_CONFIRMED_MS,
+      primaryProcess: isPrimary ? process : null,
+    });
     if (isOutageActionDue(outage, plan.timings.silenceMs)) await handleOutage(outage);
     const problems = probeProblems(probe, outage, pid);
     if (examination.kind !== "examined") return problems;
@@ -121,7 +117,11 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
   return {
     run,
     subject: () => `${member.process()} ${isServing()}`,
-    outage: () => (isOutageConfirmed(outage) && outageProcess === member.process() ? outage.cause : null),
+    outage: () =>
+      isOutageConfirmed(outage) && !outage.isPartial && outageProcess === member.process()
+        ? outage.cause
+        : null,
+    hasFailedAsPrimary: () => service.hasFailed,
     walHolders: () => walHolders,
   };
 }

@@ -31,8 +31,10 @@ export interface ReadinessChecks {
   outage(): string | null;
   /** The store revision of the replication password that this site uses, or null if it has none. */
   passwordRevision(): number | null;
-  /** Opens this site's databases now, and returns their problems. */
-  recheckDatabases(signal: AbortSignal): Promise<readonly Problem[]>;
+  /** Its storage had failed when this site was last the primary. */
+  hasFailedAsPrimary(): boolean;
+  /** Opens the named databases now, or all if none are named, and returns their problems. */
+  recheckDatabases(signal: AbortSignal, names?: readonly string[]): Promise<readonly Problem[]>;
   run(): Promise<unknown>;
 }
 
@@ -166,7 +168,11 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     verifiedAtMs,
     passwordRevision: () => passwordRevision,
     outage: () => engineCheck?.outage() ?? null,
-    recheckDatabases: async (signal) => (await checks?.databases?.examineAll(signal)) ?? [],
+    hasFailedAsPrimary: () => engineCheck?.hasFailedAsPrimary() === true,
+    recheckDatabases: async (signal, names) =>
+      (await (names === undefined
+        ? checks?.databases?.examineAll(signal)
+        : checks?.databases?.examineNamed(names, signal))) ?? [],
     run: () => Promise.all(recurringChecks.map((check) => check.run())),
   };
 }

@@ -81,6 +81,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         attached: { epoch, source: primary, how, what, tookMs, copiedBytes },
         mayHaveDivergentData: false,
         mayHaveDiscardedWrites: false,
+        ...(how === "seed" && { hasLostFiles: undefined }),
       }));
       return what;
     }

@@ -48,6 +48,8 @@ export interface WorkflowRequestsOptions {
   readonly unfence: Unfence;
   /** Returns the standbys as their agents and the primary report them now, in order of preference. `onlySite` is the target, if known. */
   readonly standbys: (onlySite?: string) => Promise<readonly SwitchoverCandidate[]>;
+  /** False if the site's agent does not respond. */
+  readonly hasStorageFailedAt: (site: string) => Promise<boolean>;
   readonly clock: Clock;
   readonly log: Pick<Log, "emit">;
   readonly signal: AbortSignal;
@@ -201,12 +203,27 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     return refusal === null ? body : { refused: refusal };
   }
 
+  /**
+   * A failover away from a primary that renews its lease although its storage has failed runs as a switchover. That loses nothing,
+   * and cannot end with the same primary because it has the longest log. Returns null if the request stays a failover.
+   */
+  async function asSwitchover(failover: WorkflowRequestBody): Promise<WorkflowRequestBody | null> {
+    const primary = decisions.state().view?.epoch?.value.primary ?? null;
+    if (primary === null || options.withoutStandbys || !(await options.hasStorageFailedAt(primary)))
+      return null;
+    const switchover = await withTarget({ ...failover, kind: "switchover" });
+    return "refused" in switchover ? null : switchover;
+  }
+
   return {
     token,
     async begin(rawBody, certifiedName) {
-      const body = await withTarget(rawBody);
-      if ("refused" in body) return body;
-      const isServing = body.kind === "failover" && (await isPrimaryServing(decisions.state, clock, signal));
+      const requested = await withTarget(rawBody);
+      if ("refused" in requested) return requested;
+      const isRenewing =
+        requested.kind === "failover" && (await isPrimaryServing(decisions.state, clock, signal));
+      const body = (isRenewing ? await asSwitchover(requested) : null) ?? requested;
+      const isServing = isRenewing && body.kind === "failover";
       const { view } = decisions.state();
       if (view === null) return { refused: "the consensus store has not answered yet" };
       if (options.withoutStandbys && REQUIRE_STANDBY.has(body.kind))

@@ -9,8 +9,8 @@ import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 export interface SiteChecksOptions {
   readonly engine: Pick<Engine, "attach">;
   readonly spec: MemberSpec;
-  /** Opens this site's databases again. */
-  readonly recheckDatabases: (signal: AbortSignal) => Promise<readonly Problem[]>;
+  /** Opens this site's databases again, or only the named ones. */
+  readonly recheckDatabases: (signal: AbortSignal, names?: readonly string[]) => Promise<readonly Problem[]>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -19,7 +19,7 @@ export interface SiteChecksOptions {
  * Given another site, connects to it as a standby would. Given this site, checks that its databases can be opened.
  * Resolves to the reason for a failure or to null, and returns null at once if the plan has no such data site.
  */
-export type SiteCheck = (site: string) => Promise<string | null> | null;
+export type SiteCheck = (site: string, databases?: readonly string[]) => Promise<string | null> | null;
 
 export const SITE_CHECK_MAX_MS = 3_000;
 const RETRY_MS = 100;
@@ -51,20 +51,24 @@ export function createSiteCheck({
     return reason;
   }
 
-  async function openDatabases(timeoutSignal: AbortSignal): Promise<string | null> {
-    const problem = (await recheckDatabases(timeoutSignal)).find(isFailing);
+  async function openDatabases(
+    timeoutSignal: AbortSignal,
+    names?: readonly string[],
+  ): Promise<string | null> {
+    const problem = (await recheckDatabases(timeoutSignal, names)).find(isFailing);
     return problem === undefined ? null : `${problem.what}; ${problem.next}`;
   }
 
-  return (site) => {
+  return (site, databases) => {
     const peer = spec.members.find(({ name }) => name === site);
     if (peer === undefined) return null;
+    const key = JSON.stringify([site, databases]);
     const check =
-      runningChecks.get(site) ??
+      runningChecks.get(key) ??
       withTimeout(linkTimeoutMs(SITE_CHECK_MAX_MS, "session", peer), signal, (timeoutSignal) =>
-        site === spec.name ? openDatabases(timeoutSignal) : connect(peer, timeoutSignal),
-      ).finally(() => runningChecks.delete(site));
-    runningChecks.set(site, check);
+        site === spec.name ? openDatabases(timeoutSignal, databases) : connect(peer, timeoutSignal),
+      ).finally(() => runningChecks.delete(key));
+    runningChecks.set(key, check);
     return check;
   };
 }

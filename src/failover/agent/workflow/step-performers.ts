@@ -23,6 +23,7 @@ import type { WorkflowStore } from "./store.ts";
 import type { MemberActions } from "../member/actions.ts";
 import { type AgentMetadataFile, describeAttachment } from "../member/metadata.ts";
 import { reinitialiseStepPerformers } from "./reinitialise-steps.ts";
+import { diskRefusal } from "../readiness/write-failures.ts";
 import { AGENT_STOPPING } from "./switchover-on-stop.ts";
 import { abortAfter } from "../../../platform/runtime/clock.ts";
 
@@ -45,6 +46,8 @@ export interface StepContext extends LostSitesContext {
   readonly drain: Pick<PrimaryDrain, "begin">;
   /** Called on the primary before a handover. Returns null if the handover may proceed. */
   readonly switchoverDelayReason: () => Promise<string | null>;
+  /** Whether this site's checks have found that its storage has failed. */
+  readonly hasOwnStorageFailed: () => boolean;
   /** Called on a drained primary. Waits briefly, and returns null if the target has caught up. */
   readonly catchUpRefusal: (target: string) => Promise<string | null>;
   /** Why the wanted sites cannot connect to `primary` for replication. Null if they can. */
@@ -167,6 +170,9 @@ function handoverSteps(tools: StepTools) {
           timeoutMs: STEP_MAX_MS,
         });
         if (refusal !== null) return { refused: refusal };
+        // A checkpoint would fail or crash the server, and the check for unlogged tables needs every database.
+        if (tools.hasOwnStorageFailed())
+          return proof("no checkpoint, because the storage has failed; unlogged tables will be empty");
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
         const outcome = await runUntilObsolete(
           hasPrimaryFailed,
@@ -179,7 +185,13 @@ function handoverSteps(tools: StepTools) {
     },
     drain: {
       proofOfCompletion: epochSwapStep.proofOfCompletion,
-      perform: (workflow) => tools.drain.begin(urgencyOf(workflow)),
+      async perform(workflow) {
+        if (!tools.hasOwnStorageFailed()) return await tools.drain.begin(urgencyOf(workflow));
+        const outcome = await tools.drain.begin("unavoidable").catch(diskRefusal);
+        return outcome !== "unknown" && "what" in outcome
+          ? outcome
+          : proof("clients could not be drained, because the storage has failed");
+      },
     },
     release: {
       proofOfCompletion: releaseProof,

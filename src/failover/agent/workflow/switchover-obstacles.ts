@@ -1,7 +1,7 @@
 // Asks the agents whether a site could work as the primary now (site-checks.ts).
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
-import { siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
+import { type SiteCheckRequest, siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
 import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../../core/api/oldest-release.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import type { EngineReplication } from "../../../engines/contracts/engine.ts";
@@ -45,6 +45,28 @@ const REQUEST_MAX_MS = SITE_CHECK_MAX_MS + 2_000;
 const isRunning = (status: AgentStatus | string | undefined): status is AgentStatus =>
   typeof status === "object" && status.member.observed.kind === "known";
 
+/** Has the agent of `from` run a check, and returns why it failed, or null if it passed. */
+export async function requestSiteCheck(
+  { plan, signal }: Pick<SwitchoverObstaclesOptions, "plan" | "signal">,
+  from: string,
+  request: SiteCheckRequest,
+): Promise<string | null> {
+  const address = plan.members.find(({ name }) => name === from)?.address;
+  if (address === undefined) throw new RangeError(`no member ${from}`);
+  try {
+    const url = `${componentUrl(address, PORTS.agent)}${AGENT_ROUTES.checkSite.path}`;
+    const response = await withTimeout(
+      linkTimeoutMs(REQUEST_MAX_MS, "session", plan.timings),
+      signal,
+      (timeoutSignal) => currentHost().requestJson(url, timeoutSignal, request),
+    );
+    if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;
+    return `the agent of ${from} refused the check with status ${response.status}`;
+  } catch (cause) {
+    return `the agent of ${from} did not complete the check: ${requestErrorMessage(cause)}`;
+  }
+}
+
 export function switchoverObstacles({
   plan,
   replication,
@@ -52,22 +74,7 @@ export function switchoverObstacles({
 }: SwitchoverObstaclesOptions): SwitchoverObstacles {
   const port = replication.replicationPortOverride ?? replication.ports.replication;
 
-  async function check({ from, to }: ReplicationPath): Promise<string | null> {
-    const address = plan.members.find(({ name }) => name === from)?.address;
-    if (address === undefined) throw new RangeError(`no member ${from}`);
-    try {
-      const url = `${componentUrl(address, PORTS.agent)}${AGENT_ROUTES.checkSite.path}`;
-      const response = await withTimeout(
-        linkTimeoutMs(REQUEST_MAX_MS, "session", plan.timings),
-        signal,
-        (timeoutSignal) => currentHost().requestJson(url, timeoutSignal, { site: to }),
-      );
-      if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;
-      return `the agent of ${from} refused the check with status ${response.status}`;
-    } catch (cause) {
-      return `the agent of ${from} did not complete the check: ${requestErrorMessage(cause)}`;
-    }
-  }
+  const check = ({ from, to }: ReplicationPath) => requestSiteCheck({ plan, signal }, from, { site: to });
 
   async function toReplication(
     primary: string,

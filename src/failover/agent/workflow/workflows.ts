@@ -15,6 +15,8 @@ import {
   promotionRefusal,
   type SwitchoverCandidate,
 } from "../../state-machine/workflows/switchover-target.ts";
+import { hasStorageFailed } from "../../state-machine/workflows/storage-handover.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
@@ -48,6 +50,7 @@ export interface WorkflowServicesOptions
   extends Omit<OperationRunnerOptions, "workflows">,
     Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
   readonly engine: Engine;
+  readonly problems: ProblemBoard;
   readonly fullPlan: Plan;
   /** Null unless this site is a standby. */
   readonly replayEstimate: () => ReplayEstimate | null;
@@ -183,6 +186,15 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     return refusal ?? (lags ? `${to} is still catching up` : await options.switchoverDelayReason());
   }
 
+  const hasOwnStorageFailed = () => hasStorageFailed(options.problems.all());
+
+  async function hasStorageFailedAt(name: string): Promise<boolean> {
+    const peer = peers.find((each) => each.name === name);
+    if (peer === undefined) return hasOwnStorageFailed();
+    const status = await fetchPeerStatus(peer, signal);
+    return typeof status !== "string" && hasStorageFailed(status.recovery?.readiness?.problems ?? []);
+  }
+
   const requests = startWorkflowRequests({
     site,
     sites,
@@ -194,6 +206,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     workflowStore,
     unfence,
     standbys,
+    hasStorageFailedAt,
     clock,
     log,
     signal,
@@ -262,6 +275,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           ),
         ],
         switchoverDelayReason,
+        hasOwnStorageFailed,
         catchUpRefusal,
         replicationObstacle,
       };

@@ -9,6 +9,7 @@ import type {
   ReplicatedMember,
   ReplicationAction,
 } from "../../../../src/engines/contracts/engine.ts";
+import { simulatedDatabaseChecks } from "./database-checks.ts";
 import {
   DATABASE_PORTS,
   databaseAt,
@@ -264,6 +265,7 @@ export function simulatedDatabaseEngine(
       maxHealthyLag: 100,
       restartedPrimaryCheck: "afterwards",
       clonesBesideData: true,
+      checks: () => simulatedDatabaseChecks(machine),
       attach: ({ member }) => replicatedMember(caller, member, writeReport),
     },
   };

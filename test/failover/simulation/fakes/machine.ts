@@ -40,6 +40,8 @@ export interface Machine {
   readonly files: Map<string, unknown>;
   /** If set, every write fails with this code. */
   diskError: "EIO" | "ENOSPC" | null;
+  /** What the database's new sessions cannot do: open one database, connect at all, or extend a table. */
+  fileDamage: "database" | "server" | "writes" | null;
   diskSlowdown: number;
   /** The duration of the next fsync. */
   syncMs(): number;
@@ -123,6 +125,7 @@ export function newMachine(world: World, name: string, address: string): Machine
     isOn: true,
     files: new Map(),
     diskError: null,
+    fileDamage: null,
     diskSlowdown: 1,
     syncMs: () => (0.5 + 2 * random.next()) * machine.diskSlowdown,
     clockRate,

@@ -1,0 +1,67 @@
+// Remembers that this site's database has lost files, until the site is reseeded. WAL replay recreates a missing file with only
+// the pages that it changes, and a rewind adds the files that are still missing. The databases then open again, but lack rows.
+import { impairmentProblem } from "../../../core/problem.ts";
+import type { AgentContext } from "../loop/site-resources.ts";
+import { tryWriting } from "./write-failures.ts";
+
+export interface LostFilesProbe {
+  /** "unknown" if the probe was inconclusive, or found another failure. */
+  readonly files: "lost" | "sound" | "unknown";
+  /** Earlier probes had the same finding. */
+  readonly isConfirmed: boolean;
+  /** The engine's process if it is the primary, which replays no WAL. */
+  readonly primaryProcess: string | null;
+}
+
+/** Null if no loss is recorded. `primaryProcess` found the loss; it is null if the site may have replayed WAL since. */
+export type RecordedLoss = { readonly primaryProcess: string | null } | null;
+
+/**
+ * Pure. A primary records a loss at once, because it may crash at its next checkpoint, and withdraws it if the files are back. A standby
+ * cannot withdraw it, and so waits for a confirmation.
+ */
+export function nextRecordedLoss(
+  recorded: RecordedLoss,
+  { files, isConfirmed, primaryProcess }: LostFilesProbe,
+): RecordedLoss {
+  if (recorded === null)
+    return files === "lost" && (primaryProcess !== null || isConfirmed) ? { primaryProcess } : null;
+  const isRepaired =
+    files === "sound" && primaryProcess !== null && primaryProcess === recorded.primaryProcess;
+  return isRepaired ? null : recorded;
+}
+
+const FILES_LOST = impairmentProblem(
+  "FILES_LOST",
+  "database files were missing or corrupt at this site, so its tables may lack rows",
+  "put the files back before the server restarts",
+);
+
+export interface LostFilesRecord {
+  note(probe: LostFilesProbe): Promise<void>;
+  /** Updates the site's problems, as is needed after a reseed. */
+  report(): void;
+}
+
+export function openLostFilesRecord({
+  metadataFile,
+  problems,
+}: Pick<AgentContext, "metadataFile" | "problems">): LostFilesRecord {
+  let primaryProcess: string | null = null;
+  const isRecorded = () => metadataFile.current().hasLostFiles === true;
+  const report = () => problems.report("lost files", isRecorded() ? [FILES_LOST] : []);
+  report();
+  return {
+    report,
+    async note(probe) {
+      const next = nextRecordedLoss(isRecorded() ? { primaryProcess } : null, probe);
+      primaryProcess = next?.primaryProcess ?? null;
+      const isChanged = isRecorded() !== (next !== null);
+      const written = isChanged
+        ? metadataFile.update(() => ({ hasLostFiles: next === null ? undefined : true }))
+        : Promise.resolve();
+      await tryWriting(problems, "its record of lost files", written);
+      report();
+    },
+  };
+}
