@@ -14,7 +14,7 @@ export interface EngineProbe {
   readonly damage: DatabaseDamage | null;
   readonly startedAtMs: number;
   readonly endedAtMs: number;
-  /** The listener has started a process during the probe. */
+  /** The listener has started a process during the probe, or that is unknown. */
   readonly hasListenerForked: boolean;
   /** The agent's own open connection got a response. A server that is starting has no such connection. */
   readonly hasWorkingSession: boolean;

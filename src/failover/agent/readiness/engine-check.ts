@@ -2,6 +2,7 @@
 import { failing, type Problem } from "../../../core/problem.ts";
 import type { EngineChecks, WalHolder } from "../../../engines/contracts/engine.ts";
 import { NO_SERVICE, recordService } from "../../state-machine/workflows/storage-handover.ts";
+import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { processActivity } from "../../../platform/runtime/process-identity.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { servedEpoch } from "../member/commit-probe.ts";
@@ -85,7 +86,10 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
       outage = null;
       return [];
     }
-    const pid = await checks.listenerPid();
+    const pidFile = await orDiskFailure(checks.listenerPid());
+    const listenerPid = pidFile.kind === "done" ? pidFile.value : null;
+    // A primary whose data directory has gone has no PID file either, and must still be examined.
+    const pid = listenerPid ?? (isPrimary && checks.standbys !== undefined ? member.pid() : null);
     if (pid === null) return null;
     const [startedAtMs, activityBefore] = [clock.nowMs(), processActivity(pid)];
     const examination = await checks.examine(isPrimary, signal);
@@ -95,7 +99,8 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
       damage: checks.databases?.damage(process) ?? null,
       startedAtMs,
       endedAtMs: clock.nowMs(),
-      hasListenerForked: processActivity(pid)?.pageFaults !== activityBefore?.pageFaults,
+      hasListenerForked:
+        listenerPid === null || processActivity(pid)?.pageFaults !== activityBefore?.pageFaults,
       hasWorkingSession: poller.observed().kind === "known",
     };
     outage = nextOutage(outage, probe);
