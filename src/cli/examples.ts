@@ -142,6 +142,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "config unset": ["outlast config unset -f plan.yaml --token-file token work_mem"],
   "config show": ["outlast config show -f plan.yaml shared_buffers"],
   reload: ["outlast reload -f plan.yaml --token-file token --site paris"],
+  apply: ["outlast apply -f plan.yaml --dry-run"],
   restart: ["outlast restart -f plan.yaml --token-file token --pending"],
   credentials: ["outlast credentials rotate -f plan.yaml --token-file token"],
   "credentials rotate": [

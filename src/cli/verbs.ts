@@ -204,6 +204,11 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     group: "Maintain",
     load: () => import("./commands/maintain/reload.ts"),
   },
+  apply: {
+    summary: "Change the plan of a running cluster",
+    group: "Maintain",
+    load: () => import("./commands/maintain/apply.ts"),
+  },
   restart: {
     summary: "Restart the database servers one at a time",
     group: "Maintain",

@@ -2,7 +2,7 @@
 // authority has signed them (docs/adr/0009).
 import type { ErrorCode } from "./errors/catalogue.ts";
 
-export const USER_ROLES = ["look", "operate", "accept-loss", "configure"] as const;
+export const USER_ROLES = ["look", "operate", "accept-loss", "configure", "apply"] as const;
 export type UserRole = (typeof USER_ROLES)[number];
 
 /** Describes each role for messages. */
@@ -11,6 +11,7 @@ export const ROLE_DESCRIPTIONS = {
   operate: "switch over, fail over, fence, drain, pause, restart, reload and reinitialise",
   "accept-loss": "accept data loss",
   configure: "change database settings, including those that run programs",
+  apply: "change the plan's objectives, strategy, sites and routing",
 } as const satisfies Record<UserRole, string>;
 
 /** The authenticated identity of a connection's peer. */
@@ -38,13 +39,14 @@ export const requiredRoles = (request: {
     ? ["accept-loss"]
     : request.kind === "failover"
       ? ["operate", "accept-loss"]
-      : [request.kind === "config" ? "configure" : "operate"];
+      : [request.kind === "config" ? "configure" : request.kind === "apply" ? "apply" : "operate"];
 
 const DENIAL_CODES = {
   look: "NEEDS_LOOK",
   operate: "NEEDS_OPERATE",
   "accept-loss": "NEEDS_ACCEPT_LOSS",
   configure: "NEEDS_CONFIGURE",
+  apply: "NEEDS_APPLY",
 } as const satisfies Record<UserRole, string>;
 
 /**

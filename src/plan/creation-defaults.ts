@@ -30,6 +30,9 @@ function locatePlan(text: string) {
   return { document, at: located.at, valueAt };
 }
 
+/** Returns the plan as it is written, without defaults, or undefined if the text has none. */
+export const planValueOf = (text: string): unknown => locatePlan(text)?.valueAt([]);
+
 /** Returns the plan's name, and those of the keys that it states. */
 export function statedValues(text: string): CreationValues & { readonly name?: unknown } {
   const plan = locatePlan(text);

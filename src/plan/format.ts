@@ -94,7 +94,7 @@ export const objectivesDocument = (plan: Pick<Plan, "objectives">) =>
   }));
 
 /** The plan in its written shape, without what is absent. */
-function documentOf(plan: Plan) {
+export function documentOf(plan: Plan) {
   const { balancer, workload } = plan;
   return {
     apiVersion: "outlast.dev/v1alpha1",

@@ -14,6 +14,7 @@ import {
   type ResolvedHost,
   withResolvedAddresses,
 } from "./hosts/host-names.ts";
+import { asRunning } from "./applied/record.ts";
 import { isBalancerOnly } from "./balancer-only/detect.ts";
 import { parsePlanSource, type PlanSource } from "./parse.ts";
 import { statedValues } from "./creation-defaults.ts";
@@ -79,7 +80,7 @@ export const loadPlan = (path: string): Promise<Plan> => load(path, false);
 
 /** The plan as it is written, which may name a recipe. */
 export async function checkLabPlan(path: string): Promise<Plan | RecipePlan> {
-  const text = await readPlanText(path);
+  const text = await readRunningPlanText(path);
   if (!namesRecipe(text)) return (await checkPlan(path, text)).plan;
   const { findings, plan } = await (await import("./recipe/parse.ts")).parseRecipePlan(text, path);
   if (plan === null)
@@ -112,7 +113,7 @@ export const loadAddressedRoutingPlan = async (path: string): Promise<RoutingPla
 
 /** The plan as it is written, with or without a workload. Throws PLAN_NOT_FOUND, PLAN_INVALID or RECIPE_NEEDS_LAB (exit 2). */
 export async function checkRoutingPlan(path: string): Promise<RoutingPlan> {
-  const text = await readPlanText(path);
+  const text = await readRunningPlanText(path);
   if (!isBalancerOnly(text)) return (await checkPlan(path, text)).plan;
   const { plan, errors } = (await import("./balancer-only/parse.ts")).parseBalancerOnlyPlan(text, path);
   if (plan === null) throw invalidPlanError(path, errors);
@@ -132,6 +133,10 @@ export async function readPlanText(path: string): Promise<string> {
   if (text === null) throw notFound(path, "the plan file does not exist");
   return text;
 }
+
+/** Like `readPlanText`, but the installed plan has the settings that `outlast apply` has given this machine. */
+export const readRunningPlanText = async (path: string): Promise<string> =>
+  await asRunning(path, await readPlanText(path));
 
 /**
  * Parses a plan for servers as `install` does: `databases` and `certificates` default to the values in this machine's installed
@@ -178,7 +183,7 @@ export const invalidPlanError = (path: string, errors: readonly YamlFinding[]): 
  * PLAN_HAS_NO_WORKLOAD (exit 2).
  */
 export async function checkPlan(path: string, text?: string): Promise<CheckedPlan> {
-  const planText = text ?? (await readPlanText(path));
+  const planText = text ?? (await readRunningPlanText(path));
   const { parsed } = await parseAsInstalled(planText, path, false);
   if ("plan" in parsed) return { plan: parsed.plan, warnings: parsed.findings };
   if (namesRecipe(planText))

@@ -21,6 +21,8 @@ import type {
   StrategySummary,
 } from "./estimate.ts";
 import type { StrategyAvailability } from "./availability.ts";
+import type { PlanFile } from "../failover/agent/plan/contract.ts";
+import type { Predecessor } from "../failover/agent/plan/succession.ts";
 
 export type EngineFacts = ReturnType<typeof engineFacts>;
 
@@ -124,6 +126,10 @@ export interface SiteAgentOptions {
   readonly drills?: AgentDrillOptions | undefined;
   /** Restores the workload's newest backup. Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
+  /** Absent if the plan cannot be changed while the agent runs. */
+  readonly planFile?: PlanFile | undefined;
+  /** The agent that has run the previous plan in this process. */
+  readonly predecessor?: Predecessor | undefined;
   /** Defects for positive controls. */
   readonly unsafeNoFsync: boolean;
   readonly unsafeClockSkewMs?: number;

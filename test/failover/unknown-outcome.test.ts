@@ -135,7 +135,8 @@ test("an operation whose write is unconfirmed is not reported as refused by a se
     running: null,
     scheduled: null,
     settings: {},
-    revisions: { running: 0, scheduled: 0, settings: 0 },
+    plan: null,
+    revisions: { running: 0, scheduled: 0, settings: 0, plan: 0 },
   };
   assert.equal(
     await startOperationStore(client, "a", clock.wall).write(stored, { settings: {} }, signal),

@@ -1,6 +1,6 @@
 // The routes of the agent's HTTP API, shared by the agent and its clients.
 import * as z from "zod";
-import { operationResponseSchema, settingsResponseSchema } from "./operations.ts";
+import { operationResponseSchema, settingsResponseSchema, planPreviewSchema } from "./operations.ts";
 import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
 import { probeTargetsSchema } from "./client-path.ts";
 import { securingProgressSchema, TLS_STAGE_PATH, tlsStageSchema } from "./tls-stage.ts";
@@ -12,6 +12,7 @@ import {
   storeRebuildResponseSchema,
   agentHistorySchema,
 } from "./agent-workflows.ts";
+import { publishedPlanSchema } from "./applied-plan.ts";
 
 /** `code` identifies the missing role or the certificate problem. Other refusals have only a message. */
 const refusalSchema = z.object({ error: z.string(), code: z.string().optional() });
@@ -84,7 +85,7 @@ export const AGENT_ROUTES = {
     method: "POST",
     path: "/v1/operations",
     summary:
-      "Start a restart, reload or configuration change, or schedule or cancel a switchover. Authorised like a workflow",
+      "Start a restart, a reload or a change of the configuration or the plan, or schedule or cancel a switchover. Authorised like a workflow",
     responses: {
       202: operationResponseSchema,
       400: refusalSchema,
@@ -106,6 +107,25 @@ export const AGENT_ROUTES = {
     summary:
       "Get this site's values of the settings in ?names=a,b. Values that may be secret require the token or the role configure",
     responses: { 200: settingsResponseSchema, 400: refusalSchema, 409: refusalSchema },
+  },
+  plan: {
+    method: "GET",
+    path: "/v1/plan",
+    summary: "Get the keys of this site's plan that 'outlast apply' can change. Balancers follow them",
+    responses: { 200: publishedPlanSchema, 404: refusalSchema },
+  },
+  previewPlan: {
+    method: "POST",
+    path: "/v1/plan/preview",
+    summary:
+      "Validate a plan, and describe what applying it would do. Requires a user certificate with the role apply, or the agent's token",
+    responses: {
+      200: planPreviewSchema,
+      400: refusalSchema,
+      401: refusalSchema,
+      403: refusalSchema,
+      409: refusalSchema,
+    },
   },
   rebuildStore: {
     method: "POST",

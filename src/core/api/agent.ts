@@ -6,6 +6,7 @@ import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";
 import { operationResponseSchema } from "./operations.ts";
 import { workflowResponseSchema, forcedRecoverySchema } from "./agent-workflows.ts";
+import { planStatusSchema } from "./applied-plan.ts";
 
 const DATA_STATES = ["empty", "founding", "present"] as const;
 
@@ -310,6 +311,8 @@ export const agentStatusSchema = z.object({
   tlsStage: z.enum(TLS_STAGES).optional(),
   /** Present while a drill has reserved or isolated this site. */
   drill: drillReservationSchema.optional(),
+  /** Absent in release 0.1.0, and wherever `outlast apply` is not supported. */
+  plan: planStatusSchema.optional(),
   /** Routine operations. Absent if this agent takes no part in them, as on a witness. */
   operations: z
     .object({ running: operationResponseSchema.nullable(), scheduled: operationResponseSchema.nullable() })

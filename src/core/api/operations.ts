@@ -2,6 +2,7 @@
 // switchovers.
 import * as z from "zod";
 import { SETTING_NAME } from "../failover/setting-changes.ts";
+import { planSettingsSchema } from "./applied-plan.ts";
 
 export const settingName = z.string().max(128).regex(SETTING_NAME);
 export const settingValue = z
@@ -25,6 +26,7 @@ export const operationSchema = z.discriminatedUnion("kind", [
       .refine((changes) => Object.keys(changes).length > 0, "name at least one setting"),
   }),
   z.object({ kind: z.literal("rotate-credentials") }),
+  z.object({ kind: z.literal("apply"), settings: planSettingsSchema, revision: z.int() }),
   z.object({ kind: z.literal("scheduled-switchover"), at: z.iso.datetime(), to: z.string().optional() }),
 ]);
 
@@ -69,3 +71,29 @@ export const settingsResponseSchema = z.object({
   ),
 });
 export type SettingsResponse = z.infer<typeof settingsResponseSchema>;
+
+export const planPreviewRequestSchema = z.object({ text: z.string() });
+
+export const planPreviewSchema = z.object({
+  /** The revision that the site runs. */
+  revision: z.int().nullable(),
+  settings: planSettingsSchema,
+  /** How the site's plan would change, one line for each key. */
+  changes: z.array(z.string()),
+  /** Absent on a witness. */
+  rollout: z
+    .union([
+      z.object({ refused: z.string() }),
+      /** The operation that is already applying these settings. */
+      z.object({ running: operationResponseSchema }),
+      z.object({
+        /** The newest revision that any site or the store has. */
+        revision: z.int(),
+        effects: z.array(z.string()),
+        /** An earlier rollout has ended before its last step. */
+        isUnfinished: z.boolean(),
+      }),
+    ])
+    .optional(),
+});
+export type PlanPreview = z.infer<typeof planPreviewSchema>;

@@ -98,6 +98,11 @@ export const CERTIFICATE_ERRORS = {
       "The request accepts data loss, and the user's certificate does not have the role `accept-loss`.",
     remedy: "Ask a user who has that role to run the command; `outlast certificates list` shows the roles.",
   },
+  NEEDS_APPLY: {
+    exitCodes: [4],
+    meaning: "The request changes the plan, and the user's certificate does not have the role `apply`.",
+    remedy: "Ask a user who has that role to run the command; `outlast certificates list` shows the roles.",
+  },
   NEEDS_CONFIGURE: {
     exitCodes: [4],
     meaning:

@@ -38,7 +38,7 @@ export const OPERATION_ERRORS = {
   OPERATION_FAILED: {
     exitCodes: [1],
     meaning:
-      "A restart, reload, configuration change or credential rotation failed after it had already changed something.",
+      "A restart, reload, change of the configuration or the plan, or credential rotation failed after it had already changed something.",
     remedy:
       "Check each site with 'outlast status' and 'outlast history', fix the cause, and run the command again.",
   },
@@ -46,6 +46,26 @@ export const OPERATION_ERRORS = {
     exitCodes: [4],
     meaning: "The agents refused a routine operation or a scheduled switchover. Nothing was changed.",
     remedy: "Fix the cause that the message gives, and run the command again.",
+  },
+  PLAN_DIFFERS: {
+    exitCodes: [],
+    meaning:
+      "A site runs another plan than the primary, cannot adopt the applied plan, or a change of the plan has stopped before its last step. A site that was down catches up by itself. A site keeps what `outlast install` has changed there.",
+    remedy:
+      "Run `outlast apply` with the current plan: it shows each site's differences, and removes them. If it names keys that need `outlast install`, install the plan on that site and reload its agent.",
+  },
+  PLAN_REFUSED: {
+    exitCodes: [4],
+    meaning:
+      "`outlast apply` has changed nothing, and every site keeps its plan. A site has rejected the plan, the change would stop commits or cost the consensus store its quorum, or another operation is running. Programs, paths, secrets, ports and units change only with `outlast install`.",
+    remedy: "Fix the cause that the message gives, and run the command again.",
+  },
+  REMOVED_FROM_PLAN: {
+    exitCodes: [4],
+    meaning:
+      "`outlast apply` has removed this site or gateway, so its services stop and do not start again. A site keeps its data, which is no longer replicated.",
+    remedy:
+      "Run `outlast uninstall`. To add the machine again, run `outlast uninstall --with-data WORKLOAD`, install it with the new plan, and apply that.",
   },
   OPERATION_UNSUPPORTED: {
     exitCodes: [4],

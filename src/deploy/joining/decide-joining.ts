@@ -63,7 +63,7 @@ function newValues({ plan, planText, file }: JoiningFacts): CreationValues {
     );
   const hasLedgerPassword = hasWorkload(withUserData) && supportsLedgerPassword(withUserData);
   const values = { ...NEW_WORKLOAD_VALUES, ledgerPassword: hasLedgerPassword ? "required" : undefined };
-  const withTls = parseLike(plan, withCreationValues(planText, { certificates }));
+  const withTls = parseLike(plan, withCreationValues(planText, { databases, certificates }));
   if (typeof withTls !== "string") return values;
   if (plan.eastWest !== undefined) return { ...values, certificates: "none" };
   throw usageError(

@@ -57,6 +57,8 @@ import { nodeDirectoryForService, type ServiceCommand, servicePath } from "./uni
 import { strategyOf } from "../../strategies/table.ts";
 import { memberDirectoryOf } from "../../engines/postgresql/adoption/adopt.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
+import { readInstalledRecord, withAppliedPlan } from "../../plan/applied/record.ts";
+import { differingKeys, planSettingsOf } from "../../plan/applied/settings.ts";
 
 export interface InstallOptions {
   readonly file: string;
@@ -190,6 +192,11 @@ async function install(
       print(`  ${createsToken ? "create" : "store"} the join token in ${CERTIFICATES_DIRECTORY}`);
     if (derivesSecret) print(`  write ${secretFile}, derived from the join token`);
   }
+  const appliedKeys = await keysKeptAsApplied(planText);
+  if (appliedKeys.length > 0)
+    print(
+      `This machine keeps the values that 'outlast apply' has given ${appliedKeys.join(", ")}. Update the file, or apply it to undo that change.`,
+    );
   print(describeFirewallPorts(plan, target));
   if (options.dryRun === true) {
     const addressProblem = missingAddressMessage(plan, target);
@@ -220,6 +227,12 @@ async function install(
   }
   if (changes.length > 0) print("Done.");
   printNextSteps(desired, changes, machine.services !== null, print);
+}
+
+/** The keys that a file has as they were before `outlast apply` changed them. */
+async function keysKeptAsApplied(planText: string): Promise<string[]> {
+  const running = withAppliedPlan(planText, await readInstalledRecord(planText));
+  return differingKeys(planSettingsOf(running), planSettingsOf(planText)).map((key) => `spec.${key}`);
 }
 
 /** Starts no service. */

@@ -2,7 +2,11 @@
 // plan, because all plans use the same ports, routing rules and private address behind the fence.
 import { join } from "node:path";
 import { gatewayMemberName, hostMemberName } from "../../core/plan/east-west.ts";
-import { INSTALLED_PLAN_FILE } from "../../platform/runtime/directories.ts";
+import {
+  INSTALL_RECORD_FILE,
+  INSTALLED_PLAN_FILE,
+  INSTALLED_STATE_DIRECTORY as STATE,
+} from "../../platform/runtime/directories.ts";
 
 export interface InstallTarget {
   /** A site runs an agent and a DNS server. A client region runs a gateway. A host only joins the tunnel. */
@@ -24,7 +28,6 @@ export const TUNNEL_SERVICE = "outlast-eastwest.service";
 export const SERVICE_ACCOUNT = "outlast";
 
 const CONFIGURATION = "/etc/outlast";
-const STATE = "/var/lib/outlast";
 
 export const INSTALL_PATHS = {
   configuration: CONFIGURATION,
@@ -34,7 +37,7 @@ export const INSTALL_PATHS = {
   units: "/etc/systemd/system",
   state: STATE,
   /** Records what install has created, so that uninstall removes exactly that. */
-  record: join(STATE, "installed.json"),
+  record: INSTALL_RECORD_FILE,
   /** Has one such record for each timer. */
   timers: join(STATE, "timers"),
   /** Holds engines and tools that the distribution lacks. It is also the system user's home directory. */
@@ -45,4 +48,4 @@ export const INSTALL_PATHS = {
 export const installedDataDirectory = (workload: string): string => join(STATE, "agent", workload);
 /** Holds what the backup scheduler has received but not yet uploaded, and its restore tests. */
 export const installedBackupDirectory = (workload: string): string => join(STATE, "backup", workload);
-export const installedBalancerDirectory = (workload: string): string => join(STATE, "balancer", workload);
+export { installedBalancerDirectory } from "../../platform/runtime/directories.ts";

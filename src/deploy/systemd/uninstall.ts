@@ -44,6 +44,7 @@ import { Cluster } from "../../platform/protocols/etcd/generated/etcdserverpb/rp
 import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
 import { requireRoot } from "./prerequisites.ts";
 import { uninstallTimers } from "./timers.ts";
+import { isRemovedSite } from "../../plan/applied/record.ts";
 
 export interface UninstallOptions {
   readonly withData?: string;
@@ -94,6 +95,12 @@ async function refuseAdopted({ dataDirectory, target }: InstallRecord): Promise<
   );
 }
 
+/** A site that `outlast apply` has removed is no member of the store any more. */
+async function withoutLeftCluster(record: InstallRecord | null): Promise<InstallRecord | null> {
+  if (record?.dataDirectory == null) return record;
+  return (await isRemovedSite(record.dataDirectory)) ? { ...record, cluster: null } : record;
+}
+
 export async function uninstallFromThisMachine(
   options: UninstallOptions,
   print: (line: string) => void,
@@ -107,7 +114,7 @@ export async function uninstallFromThisMachine(
       "give the metadata.name of the plan or rehearsal file; 'outlast uninstall --dry-run' lists the timers",
     );
   }
-  const record = await loadInstallRecord();
+  const record = await withoutLeftCluster(await loadInstallRecord());
   if (record === null) {
     if ((await uninstallTimers(null, options, print)) === 0) print("Nothing is installed on this machine.");
     return;

@@ -46,4 +46,10 @@ export interface EngineLeadership {
   stepTowardsSoleVoter(member: MemberLocation, signal: AbortSignal): Promise<Outcome<boolean>>;
   /** At a voter, takes one step towards promoting a learner. Returns true if none is waiting or expected. */
   admitLearner(member: MemberLocation, signal: AbortSignal): Promise<boolean>;
+  /** Removes another site's member from the cluster. Idempotent. */
+  removeMember(
+    through: MemberLocation,
+    site: { readonly name: string; readonly address: string },
+    signal: AbortSignal,
+  ): Promise<Outcome>;
 }

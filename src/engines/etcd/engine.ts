@@ -19,6 +19,7 @@ import {
   listEtcdMembers,
   readEtcdMembershipState,
   moveEtcdLeader,
+  removeEtcdMember,
   replaceEtcdMember,
   readRegisteredEtcdSites,
 } from "./cluster/membership.ts";
@@ -76,6 +77,7 @@ export function etcdEngine(options: EtcdOptions): Engine {
       moveLeader: (leader, to, signal) => moveEtcdLeader(leader, to, signal, ports),
       stepTowardsSoleVoter: (member, signal) => becomeSoleEtcdVoter(member, signal, ports),
       admitLearner: etcdLearnerAdmission(ports, clock),
+      removeMember: (through, site, signal) => removeEtcdMember(through, site, signal, ports),
     },
     space: {
       poll: (member, signal) => readEtcdSpace(member.members, signal, ports, quotaBytes),

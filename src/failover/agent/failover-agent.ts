@@ -10,7 +10,7 @@ import { hostPort } from "../../core/text/host-port.ts";
 import type { OutlastError, Reading } from "../../core/outcome.ts";
 import type { MemberObservation } from "../../engines/contracts/engine.ts";
 import { initialFailoverState, type FailoverState } from "../state-machine/site-state.ts";
-import { type FrontendSupervisor, superviseFrontend } from "./frontend.ts";
+import { type FrontendSupervisor, type FrontendSupervisorOptions, superviseFrontend } from "./frontend.ts";
 import { startLeaseServices } from "./lease/lease.ts";
 import { reserveNonces } from "./lease/nonces.ts";
 import { monitorLinks } from "./link-monitor.ts";
@@ -27,7 +27,7 @@ import { type StatusProvider, startStatusProvider } from "./loop/status-provider
 import { openSiteClientPath } from "./loop/site-client-path.ts";
 import { serveAgentApi } from "./loop/serve-api.ts";
 import { startDecisionLoop } from "./loop/decision-loop.ts";
-import { acquireSiteResources, type AgentContext } from "./loop/site-resources.ts";
+import { acquireProcessResources, acquireSiteResources, type AgentContext } from "./loop/site-resources.ts";
 import {
   type FailoverAgentOptions,
   type FailoverPlan,
@@ -35,12 +35,15 @@ import {
   requireReplication,
 } from "./loop/options.ts";
 import { actionDispatcher } from "./loop/dispatch.ts";
+import { CLEAN_SHUTDOWN_MS } from "./member/data-member.ts";
+import { startPlanFollower } from "./plan/follower.ts";
+import { succeed } from "./plan/succession.ts";
+import type { ReplaceableAgent } from "./plan/successive-agents.ts";
+import { isSteadyState } from "./store/local-member.ts";
 
-export interface FailoverAgent extends AsyncDisposable, Pick<StatusProvider, "status" | "report"> {
+export interface FailoverAgent extends ReplaceableAgent, Pick<StatusProvider, "status" | "report"> {
   /** Resolves if the agent cannot continue because the fence is missing or changed. */
   readonly failed: Promise<OutlastError>;
-  /** Resolves if the agent must be restarted to switch to another store. */
-  readonly restartRequested: Promise<void>;
   readonly problems: ProblemBoard;
   /** The last observation of this site's database. */
   observed(): Reading<MemberObservation>;
@@ -52,18 +55,24 @@ export interface FailoverAgent extends AsyncDisposable, Pick<StatusProvider, "st
 export async function startFailoverAgent(options: FailoverAgentOptions): Promise<FailoverAgent> {
   const { site, dataDirectory, engine, clock, log } = options;
   const plan = failoverPlanOf(options);
-  const stop = new AbortController();
+  const [stop, stopFencing] = [new AbortController(), new AbortController()];
+  const started = Promise.withResolvers<void>();
   const failed = Promise.withResolvers<OutlastError>();
   const restartRequested = Promise.withResolvers<void>();
+  const inheritance = await options.predecessor?.retire();
+  const { retired, resources: inherited, frontendProcess } = inheritance?.dataSite ?? {};
+  const processResources = inherited ?? (await acquireProcessResources(options, plan));
   await using stack = new AsyncDisposableStack();
+  const processStack = stack.use(processResources.owner);
+  stack.use(retired);
 
-  const resources = await acquireSiteResources(options, plan, stack);
-  const { metadataFile, spec, member, storeMember, authors } = resources;
+  const resources = await acquireSiteResources(options, plan, processResources, inheritance, stack);
+  const { metadataFile, spec, member, storeMember, authors, fenceLoan } = resources;
   const token = await readAgentToken(options.tokenFileOverride, dataDirectory);
   const hasData = await member.hasData();
   const nonces = await reserveNonces(metadataFile);
   const decisions = startDecisionLoop(
-    initialState(options, plan, nonces.first),
+    { ...initialState(options, plan, nonces.first), expiryWait: retired?.expiryWait ?? null },
     clock,
     log,
     (action, state) => perform(action, state),
@@ -109,6 +118,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     fullPlan: options.plan,
     poller,
     nonces,
+    fenceSignal: stopFencing.signal,
     abandonedEpoch: actions.abandonedEpoch,
     maxHealthyLag: requireReplication(engine).maxHealthyLag,
     reloadsAtOnce: requireReplication(engine).reloadsAtOnce === true,
@@ -132,11 +142,27 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
       ownStatus: () => statusProvider.status(),
     }),
   );
+  const planFollower =
+    options.planFile === undefined
+      ? null
+      : startPlanFollower({
+          ...context,
+          self: plan.self,
+          planFile: options.planFile,
+          busyReason: () =>
+            busyReason(
+              decisions.state(),
+              actions.cloneProgress() !== null && actions.runningAction() !== null,
+            ),
+          stopServing: () => member.stop(CLEAN_SHUTDOWN_MS),
+        });
   const { objectives } = options.plan;
   const withoutStandbys = requireReplication(engine).withoutStandbys === true;
   const workflows = startWorkflowServices({
     ...context,
     ...controls,
+    planFollower,
+    started: started.promise,
     objectives,
     fullPlan: options.plan,
     dataDirectory,
@@ -152,7 +178,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     engine,
     recheckDatabases: (signal, names) => readiness.recheckDatabases(signal, names),
   });
-  const frontend = frontendOf(options, spec.address);
+  const frontend = frontendOf(options, spec.address, frontendProcess);
   const readiness = startReadinessChecks({ ...context, options, poller });
   const replayMonitor = startReplayMonitor({ ...context, fullPlan: options.plan, poller });
   const statusProvider: StatusProvider = startStatusProvider({
@@ -181,20 +207,64 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     readiness.run(),
     clientPath.run(),
     statusProvider.run(),
-    decisions.run(stop.signal),
   ];
+  const fenceLoops = [lease.admitReaders(), decisions.run(stopFencing.signal)];
   stack.defer(async () => {
     stop.abort();
+    stopFencing.abort();
+    started.resolve();
     await actions.idle();
     // Stop these in parallel, because the agent must exit within a second.
     const disposals = [frontend, member, storeMember].map((part) => part?.[Symbol.asyncDispose]());
-    await Promise.all([...loops, ...disposals]);
+    await Promise.all([...loops, ...fenceLoops, ...disposals]);
   });
-  stack.use(
-    await serveAgentApi(options, context, { statusProvider, store, clientPath, readiness, workflows }),
+  if (retired !== undefined) await succeed(retired, fenceLoan, statusProvider.report, context);
+  const api = stack.use(new AsyncDisposableStack());
+  api.use(
+    await serveAgentApi(options, context, {
+      statusProvider,
+      store,
+      clientPath,
+      readiness,
+      workflows,
+      planFollower,
+    }),
   );
+  await retired?.[Symbol.asyncDispose]();
+  started.resolve();
   const ownedStack = stack.move();
   return {
+    planOutdated: planFollower?.outdated ?? new Promise(() => {}),
+    async retire() {
+      stop.abort();
+      await Promise.all([
+        actions.idle(),
+        ...loops,
+        store[Symbol.asyncDispose](),
+        resources.storeFilter[Symbol.asyncDispose](),
+      ]);
+      const { holder, expiryWait } = decisions.state();
+      const remains = ownedStack.move();
+      return {
+        storeProcess: await storeMember.detach(),
+        dataSite: {
+          databaseProcess: await member.detach(),
+          frontendProcess: (await frontend?.detach()) ?? null,
+          resources: { ...processResources, owner: processStack.move() },
+          retired: {
+            hasClients: holder.kind !== "none" || lease.acceptsReaders() === true,
+            expiryWait,
+            report: statusProvider.report,
+            closeApi: () => api.disposeAsync(),
+            async releaseFence() {
+              stopFencing.abort();
+              await fenceLoan.revoke();
+            },
+            [Symbol.asyncDispose]: () => remains.disposeAsync(),
+          },
+        },
+      };
+    },
     status: statusProvider.status,
     report: statusProvider.report,
     observed: poller.observed,
@@ -236,13 +306,22 @@ function initialState(
   return initialFailoverState(site, settings, MEMBER_DOWN, firstNonce);
 }
 
-function frontendOf(options: FailoverAgentOptions, address: string): FrontendSupervisor | null {
+/** A replacement would interrupt a clone, and would hold up a failover or switchover that this site leads. */
+const busyReason = ({ holder, view }: FailoverState, isCloning: boolean): string | null =>
+  isCloning ? "is being cloned" : holder.kind === "none" || isSteadyState(view) ? null : "leads a workflow";
+
+function frontendOf(
+  options: FailoverAgentOptions,
+  address: string,
+  inherited: FrontendSupervisorOptions["inherited"],
+): FrontendSupervisor | null {
   const { plan, dataDirectory, frontendArgv: argv, clock, log } = options;
   if (argv === null) return null;
   const identityFile = join(dataDirectory, "frontend.process");
   return superviseFrontend({
     argv,
     identityFile,
+    inherited,
     readyUrl: `http://${hostPort(address, plan.balancer.port)}/health/ready`,
     clock,
     log,

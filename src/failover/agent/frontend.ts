@@ -13,6 +13,7 @@ import type { Log } from "../../platform/runtime/log.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import {
   adoptSupervisedProcess,
+  asInherited,
   startSupervisedProcess,
   type SupervisedProcess,
   restartDelayMs,
@@ -22,6 +23,8 @@ export interface FrontendSupervisorOptions {
   readonly argv: readonly string[];
   readonly identityFile: string;
   readonly readyUrl: string;
+  /** The process that the previous agent of this process has detached from. */
+  readonly inherited?: SupervisedProcess | null | undefined;
   /** Resolves when a new front-end may start. It does not affect one that is already running. */
   readonly untilStartAllowed?: (signal: AbortSignal) => Promise<void>;
   readonly clock: Clock;
@@ -34,6 +37,8 @@ export interface FrontendSupervisor extends AsyncDisposable {
   report(): SiteHealthReport | null;
   /** Polls the front-end once. */
   poll(signal: AbortSignal): Promise<void>;
+  /** Ends the supervision, and returns the process, which keeps running. */
+  detach(): Promise<SupervisedProcess | null>;
 }
 
 /** Returns the front-end's port while the front-end reports that it can commit. */
@@ -60,6 +65,8 @@ export function superviseFrontend(options: FrontendSupervisorOptions): FrontendS
   let running: SupervisedProcess | null = null;
   let report: SiteHealthReport | null = null;
   let failedStarts = 0;
+  const detached = Promise.withResolvers<null>();
+  let isDetached = false;
 
   // The record includes the PID, because an agent can die between starting a front-end and recording it.
   const originFile = `${identityFile}.from`;
@@ -91,7 +98,7 @@ export function superviseFrontend(options: FrontendSupervisorOptions): FrontendS
   }
 
   async function supervise(): Promise<void> {
-    let attached = await adoptRunningProcess();
+    let attached = options.inherited ?? (await adoptRunningProcess());
     if (attached === null) await options.untilStartAllowed?.(stop.signal);
     while (!stop.signal.aborted) {
       const startOutcome = attached === null ? await orDiskFailure(startFrontend()) : done(attached);
@@ -105,8 +112,10 @@ export function superviseFrontend(options: FrontendSupervisorOptions): FrontendS
       running = startOutcome.value;
       log.emit({ event: "frontend-started", pid: running.pid });
       failedStarts += 1; // reset once it responds
-      if (stop.signal.aborted) await running.stop(STOP_GRACE_MS);
-      const { code, signal } = await running.exited;
+      if (stop.signal.aborted && !isDetached) await running.stop(STOP_GRACE_MS);
+      const exit = await Promise.race([running.exited, detached.promise]);
+      if (exit === null) return;
+      const { code, signal } = exit;
       running = null;
       report = null;
       log.emit({ event: "frontend-exited", code, signal });
@@ -130,6 +139,15 @@ export function superviseFrontend(options: FrontendSupervisorOptions): FrontendS
       } catch {
         report = null;
       }
+    },
+    async detach() {
+      isDetached = true;
+      stop.abort();
+      detached.resolve(null);
+      await supervision;
+      const process = asInherited(running);
+      running = null;
+      return process;
     },
     [Symbol.asyncDispose]: async () => {
       stop.abort();

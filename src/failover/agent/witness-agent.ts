@@ -30,6 +30,10 @@ import {
   witnessStatus,
 } from "./witness-status.ts";
 import { currentHost } from "../host.ts";
+import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
+import { startOperationStore } from "./operations/store.ts";
+import { startPlanFollower } from "./plan/follower.ts";
+import type { ReplaceableAgent } from "./plan/successive-agents.ts";
 
 export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   FailoverAgentOptions,
@@ -41,17 +45,17 @@ export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   | "startStoreFilter"
   | "tokenFileOverride"
   | "drills"
+  | "planFile"
+  | "predecessor"
   | "clock"
   | "log"
 >;
 
-export interface WitnessAgent extends AsyncDisposable {
-  /** Resolves if the agent must be restarted to switch to another store. */
-  readonly restartRequested: Promise<void>;
-}
+export type WitnessAgent = ReplaceableAgent;
 
 const READ_EVERY_MS = 500;
 const POLL_MS = 300;
+const PLAN_POLL_MS = 1_000;
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE). */
 export async function startWitnessAgent(options: WitnessAgentOptions): Promise<WitnessAgent> {
@@ -60,6 +64,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const peers = voters.filter(({ name }) => name !== site);
   const timings = planLeaseTimings(plan);
   const stop = new AbortController();
+  const inheritance = await options.predecessor?.retire();
   await using stack = new AsyncDisposableStack();
 
   await currentHost().makeDirectory(dataDirectory);
@@ -69,6 +74,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   const { storeMember, storeClient, peerStores, storeFilter } = stack.use(
     await startStoreAccess({
       ...options,
+      inherited: inheritance?.storeProcess,
       self,
       voters,
       authors: [],
@@ -144,9 +150,32 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
     moveLeader: storeMember.moveLeader,
     signal: stop.signal,
   });
+  const planProblems = newProblemBoard(log);
+  const { planFile } = options;
+  const planFollower =
+    planFile === undefined
+      ? null
+      : startPlanFollower({
+          self,
+          planFile,
+          busyReason: () => null,
+          stopServing: async () => {},
+          problems: planProblems,
+          clock,
+          log,
+          signal: stop.signal,
+        });
+  const planFollowing = (async () => {
+    const operationStore = startOperationStore(storeClient, READ_ONLY_AUTHOR, clock.wall);
+    while (planFollower !== null && !stop.signal.aborted) {
+      await planFollower.follow(await operationStore.read(stop.signal));
+      await coalescedSleep(clock, PLAN_POLL_MS, stop.signal);
+    }
+  })();
   stack.defer(async () => {
     stop.abort();
     await Promise.all([
+      planFollowing,
       polling,
       generationMonitoring,
       linkMonitoring,
@@ -164,12 +193,13 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       plan: options.plan,
       status: () => ({
         ...witnessStatus(observations()),
-        problems: storeFilter.problems().map(siteProblemJson),
+        problems: [...storeFilter.problems(), ...planProblems.all()].map(siteProblemJson),
         heldForMs: factAgesMs(ages, clock.nowMs()),
       }),
       report: () => witnessReport(observations()),
       peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,
+      planFollower,
       securing: siteSecuring({
         ...options,
         self,
@@ -202,6 +232,12 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
   );
   const ownedStack = stack.move();
   return {
+    planOutdated: planFollower?.outdated ?? new Promise(() => {}),
+    async retire() {
+      const storeProcess = await storeMember.detach();
+      await ownedStack.disposeAsync();
+      return { storeProcess };
+    },
     restartRequested: restartRequested.promise,
     [Symbol.asyncDispose]: () => ownedStack.disposeAsync(),
   };

@@ -49,7 +49,12 @@ export function agentsToContact(
 interface AgentRequest extends LinkDelay {
   readonly token: string | null;
   /** Absent: a GET request. */
-  readonly payload?: WorkflowRequestBody | StoreRebuildRequest | OperationRequestBody | LossReviewRequest;
+  readonly payload?:
+    | WorkflowRequestBody
+    | StoreRebuildRequest
+    | OperationRequestBody
+    | LossReviewRequest
+    | { readonly text: string };
 }
 
 /** Returns null if the agent does not respond. */

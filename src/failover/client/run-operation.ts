@@ -38,8 +38,14 @@ export async function requestAndFollowOperation(
   session: AgentSession,
   request: OperationRequestBody["request"],
 ): Promise<void> {
-  const { agents, signal, print } = session;
-  const operation = await submitOperation(session, request);
+  await followOperation(session, await submitOperation(session, request));
+}
+
+/** Throws like `requestAndFollowOperation`. */
+export async function followOperation(
+  { agents, signal, print }: AgentSession,
+  operation: OperationResponse,
+): Promise<void> {
   const path = AGENT_ROUTES.operation.path.replace(":id", operation.id);
   const remedy = "see 'outlast status' and 'outlast history'";
   let current: OperationResponse = operation;

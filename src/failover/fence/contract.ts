@@ -36,6 +36,11 @@ export interface Fence extends AsyncDisposable {
   /** Closes the fence atomically. No traffic passes or is held until an epoch begins and is confirmed. */
   close(signal?: AbortSignal): Promise<Outcome>;
 
+  /** Replaces the addresses that may replicate. An open fence stays open. */
+  setPeers(peers: readonly string[]): Promise<Outcome>;
+  /** If P or F changes, clients are held until the next confirmation, so that no lease is longer than its record says. */
+  setTimings(timings: FenceTimings): Promise<Outcome>;
+
   /** Admits this generation's read-only connections for `ttlMs`, and blocks those of other generations permanently. */
   allowReads(generation: number, ttlMs: number, signal?: AbortSignal): Promise<Outcome>;
   /** Blocks read-only connections immediately. Must be called before the local member is promoted. */

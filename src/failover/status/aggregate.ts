@@ -46,6 +46,7 @@ import type {
   WorkloadStatus,
 } from "./workload-status.ts";
 import type { WorkflowResponse } from "../../core/api/agent-workflows.ts";
+import { planProblemsOf } from "./plan-differences.ts";
 
 export interface AggregateOptions {
   /** When the responses arrived (RFC 3339). */
@@ -177,6 +178,7 @@ const allProblemsOf = (
   [
     ...siteProblemsOf(responses, site),
     ...blockedPortProblemsOf(responses, site),
+    ...planProblemsOf(responses, site, currentEpoch?.record.primary ?? null),
     ...(currentEpoch === null ? [] : unroutedSiteProblemsOf(plan, site, currentEpoch.record.primary)),
   ].toSorted((a, b) => Number(isFailing(b)) - Number(isFailing(a)));
 

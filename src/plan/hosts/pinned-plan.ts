@@ -11,7 +11,7 @@ import type { Log } from "../../platform/runtime/log.ts";
 import { interruptSignal } from "../../platform/runtime/process.ts";
 import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
 import { addressesByHost, sitesWithHostNames, withResolvedAddresses } from "./host-names.ts";
-import { checkPlan, resolveWithCache } from "../load.ts";
+import { resolveWithCache } from "../load.ts";
 import { readAddressCache, assertHostsResolved, resolveHosts, writeAddressCache } from "./resolve-hosts.ts";
 
 const LOOKUP_EVERY_MS = 5_000;
@@ -26,22 +26,15 @@ export interface PinnedPlan<P extends RoutingPlan = Plan> {
   watch(report: (problems: readonly Problem[]) => void): Promise<AsyncDisposable>;
 }
 
-interface PinningRuntime {
+export interface PinningRuntime {
   readonly clock: Clock;
   readonly log: Pick<Log, "warning">;
 }
 
 /**
- * `directory` is the daemon's state directory, or null if it has none. Throws OutlastError (exit 2) if a name has never
+ * For a plan that has been read from `path`. `directory` is the daemon's state directory, or null if it has none. Throws OutlastError (exit 2) if a name has never
  * had a usable address. If the plan has a tunnel, this first waits for the machine's overlay address.
  */
-export const loadPinnedPlan = async (
-  path: string,
-  directory: string | null,
-  runtime: PinningRuntime,
-): Promise<PinnedPlan> => await pinPlan((await checkPlan(path)).plan, path, directory, runtime);
-
-/** Like `loadPinnedPlan`, for a plan that has already been read from `path`. */
 export async function pinPlan<P extends RoutingPlan>(
   unresolvedPlan: P,
   path: string,

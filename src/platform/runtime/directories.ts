@@ -57,6 +57,10 @@ export const driverEnvironment = () => ({
 });
 
 export const INSTALLED_PLAN_FILE = "/etc/outlast/plan.yaml";
+export const INSTALLED_STATE_DIRECTORY = "/var/lib/outlast";
+export const INSTALL_RECORD_FILE = `${INSTALLED_STATE_DIRECTORY}/installed.json`;
+export const installedBalancerDirectory = (workload: string): string =>
+  `${INSTALLED_STATE_DIRECTORY}/balancer/${workload}`;
 export const CERTIFICATES_VARIABLE = "OUTLAST_CERTIFICATES";
 export const CERTIFICATES_DIRECTORY = "/etc/outlast/certificates";
 

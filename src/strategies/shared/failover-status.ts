@@ -267,7 +267,7 @@ function describeEnforcementMismatch(
     });
   return sites.length === 0
     ? null
-    : `unlike this plan, the one that runs on ${listSites(sites)} ${isEnforced ? "lacks" : "has"} acknowledgeFrom: other-regions; install the same plan at every site, and reload the agents`;
+    : `unlike this plan, the one that runs on ${listSites(sites)} ${isEnforced ? "lacks" : "has"} acknowledgeFrom: other-regions; run 'outlast apply' with the intended plan`;
 }
 
 function peerReady({

@@ -5,8 +5,7 @@ import { CLOCK_SKEW_MS } from "../../core/clock-skew.ts";
 import { startHealthEndpoints } from "../../failover/agent/health/health-endpoints.ts";
 import { startRoleChangeHook } from "../../failover/agent/hooks/role-change-hook.ts";
 import type { FailoverAgent } from "../../failover/agent/failover-agent.ts";
-import { newProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
-import type { OutlastError } from "../../core/outcome.ts";
+import { newProblemBoard, type ProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { hasUserDatabases, type Plan, usesEnginePassword } from "../../core/plan/plan.ts";
 import { versionForData } from "../../engines/shared/data-version.ts";
@@ -25,7 +24,6 @@ import {
   reloadTlsIdentity,
 } from "../../platform/certificates/load-identity.ts";
 import { ownTlsIdentity } from "../../platform/certificates/tls-identity.ts";
-import type { WitnessAgent } from "../../failover/agent/witness-agent.ts";
 import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
 import { ledgerPasswordProblems, withSiteLedgerPassword } from "./ledger-password.ts";
 import { checkExistingData, holdsMember } from "./check-existing-data.ts";
@@ -37,6 +35,11 @@ import { findRunningSites } from "../../failover/client/find-running-sites.ts";
 import { missingJoinToken } from "../../platform/certificates/token-directory.ts";
 import { fetchFailoverHistory } from "../../failover/client/history.ts";
 import { startFailoverRecorder } from "./failover-recorder.ts";
+import { awaitRollout } from "../../failover/agent/plan/await-rollout.ts";
+import { type PlanFile, removedError, type RunningPlan } from "../../failover/agent/plan/contract.ts";
+import { startSuccessiveAgents } from "../../failover/agent/plan/successive-agents.ts";
+import type { SiteAgentOptions } from "../contract.ts";
+import { supportsApply } from "../supports-apply.ts";
 
 export interface AgentSettings extends CertificatesOption {
   readonly file: string;
@@ -46,27 +49,33 @@ export interface AgentSettings extends CertificatesOption {
   readonly frontend?: boolean;
   readonly tokenFile?: string;
   readonly switchoverOnStop?: boolean;
+  /** The Kubernetes operator owns the plan. */
+  readonly isInPod?: boolean;
   readonly unsafeNoFsync?: boolean;
   readonly unsafeStaleReads?: boolean;
   readonly unsafeClockApart?: boolean;
   readonly unsafeNoHints?: boolean;
 }
 
-/** A plan with resolved addresses, and a watcher that reports later changes to its host names. */
-interface WatchedPlan {
-  readonly plan: Plan;
-  watch(report: (problems: readonly Problem[]) => void): Promise<AsyncDisposable>;
+/** Each plan has a watcher that reports later changes to its host names. */
+interface WatchedPlanFile extends PlanFile {
+  current(): RunningPlan & {
+    watch(report: (problems: readonly Problem[]) => void): Promise<AsyncDisposable>;
+  };
 }
+
+const followsAppliedPlans = (plan: Plan, { isInPod }: AgentSettings): boolean =>
+  supportsApply(plan) && isInPod !== true;
 
 /** Runs the agent, and restarts it whenever it has to switch to a new consensus store. Throws OutlastError. */
 export async function runSiteAgent(
   options: AgentSettings,
-  watchedPlan: WatchedPlan,
+  planFile: WatchedPlanFile,
   log: Log,
   signal: AbortSignal,
 ): Promise<void> {
   const manager = serviceManager();
-  const { plan } = watchedPlan;
+  const { plan } = planFile.current();
   const tlsOptions = {
     ...options,
     certificateCopy: resolve(options.data, "certificates"),
@@ -77,7 +86,9 @@ export async function runSiteAgent(
   if (ownTlsIdentity() === null && !tlsOptions.agent.hasRunBefore)
     await refuseUnaskedClearText(plan, options, signal);
   await using _tlsReloader = reloadTlsIdentity(plan, tlsOptions, options, { clock, log });
-  while ((await runUntilStopped(options, watchedPlan, log, signal, manager)) === "again");
+  if (followsAppliedPlans(plan, options) && !tlsOptions.agent.hasRunBefore)
+    await awaitRollout({ plan, site: options.site, onWaiting: () => manager.ready(), clock, log, signal });
+  while (!signal.aborted && (await runUntilStopped(options, planFile, log, signal, manager)) === "again");
 }
 
 /** A new site runs in clear text only if the plan says so, or if it joins a workload that does. Throws JOIN_TOKEN_MISSING. */
@@ -98,50 +109,67 @@ async function refuseUnaskedClearText(
 
 async function runUntilStopped(
   options: AgentSettings,
-  watchedPlan: WatchedPlan,
+  planFile: WatchedPlanFile,
   log: Log,
   signal: AbortSignal,
   manager: ServiceManager,
 ): Promise<"over" | "again"> {
-  const plan = await withSiteLedgerPassword(watchedPlan.plan, resolve(options.data));
-  await using agent = await startSite(options, plan, log, signal);
-  const failoverAgent = "failed" in agent ? (agent as FailoverAgent) : null;
+  const planAtSite = () => withSiteLedgerPassword(planFile.current().plan, resolve(options.data));
+  const plan = await planAtSite();
+  const followed = followsAppliedPlans(plan, options) ? planFile : undefined;
+  await using agents = await startSuccessiveAgents(
+    async (predecessor) =>
+      await startSite(options, await planAtSite(), { planFile: followed, predecessor }, log, signal),
+  );
+  const failoverAgent = () => agents.current() as FailoverAgent;
+  const isFailoverSite = "failed" in agents.current();
+  // These outlast the agent of one plan.
+  const reported = new Map<string, readonly Problem[]>();
+  const otherBoard = newProblemBoard(log);
+  const problems: Pick<ProblemBoard, "report"> = {
+    report(source, found) {
+      reported.set(source, found);
+      (isFailoverSite ? failoverAgent().problems : otherBoard).report(source, found);
+    },
+  };
   // Health endpoints and hooks outlast the signal, so that they see a switchover on stop.
   const stopping = new AbortController();
   await using integrations = new AsyncDisposableStack();
-  if (failoverAgent !== null) {
+  if (isFailoverSite) {
     const { healthPort: port, roleChangeHook: hook } = plan;
-    const integrationOptions = {
-      plan,
-      site: options.site,
-      agent: failoverAgent,
-      clock,
-      log,
-      signal: stopping.signal,
+    const agent = {
+      status: () => failoverAgent().status(),
+      report: () => failoverAgent().report(),
+      observed: () => failoverAgent().observed(),
+      problems,
     };
-    if (port !== undefined) integrations.use(await startHealthEndpoints({ ...integrationOptions, port }));
-    if (hook !== undefined) integrations.use(startRoleChangeHook({ ...integrationOptions, hook }));
-    if (plan.proof !== undefined) integrations.use(recordFailovers(options, plan, failoverAgent));
+    const common = { site: options.site, agent, clock, log, signal: stopping.signal };
+    if (port !== undefined)
+      integrations.use(await startHealthEndpoints({ ...common, plan: () => planFile.current().plan, port }));
+    if (hook !== undefined) integrations.use(startRoleChangeHook({ ...common, plan, hook }));
+    if (plan.proof !== undefined) integrations.use(recordFailovers(options, plan, problems));
   }
-  const problemBoard = failoverAgent?.problems ?? newProblemBoard(log);
-  problemBoard.report("ledger", ledgerPasswordProblems(watchedPlan.plan, plan, ownTlsIdentity() !== null));
-  await using _hostNames = await watchedPlan.watch((hostProblems) =>
-    problemBoard.report("host names", hostProblems),
-  );
+  problems.report("ledger", ledgerPasswordProblems(planFile.current().plan, plan, ownTlsIdentity() !== null));
+  const watchHostNames = () => planFile.current().watch((found) => problems.report("host names", found));
+  let hostNames = await watchHostNames();
+  integrations.defer(async () => await hostNames[Symbol.asyncDispose]());
   logStarted(log);
   await manager.ready();
-  const interrupted = whenAborted(signal).then(() => null);
-  const stopReasons: Promise<OutlastError | "again" | null>[] = [interrupted];
-  if (failoverAgent !== null) stopReasons.push(failoverAgent.failed);
-  if ("restartRequested" in agent)
-    stopReasons.push((agent as WitnessAgent).restartRequested.then(() => "again"));
-  const stopReason = await Promise.race(stopReasons);
-  if (stopReason === null && options.switchoverOnStop === true) await failoverAgent?.switchOverOnStop();
+  const ended = await agents.run(whenAborted(signal), async () => {
+    await hostNames[Symbol.asyncDispose]();
+    reported.delete("host names");
+    for (const [source, found] of reported) problems.report(source, found);
+    hostNames = await watchHostNames();
+  });
+  if (ended === "interrupted" && options.switchoverOnStop === true && isFailoverSite)
+    await failoverAgent().switchOverOnStop();
   if (signal.aborted) stopping.abort(signal.reason);
-  const reason = stopReason === "again" ? "switching to a new consensus store" : stopReason?.failure.what;
+  const error =
+    ended === "removed" ? removedError("this site", plan.name) : typeof ended === "string" ? null : ended;
+  const reason = ended === "again" ? "switching to a new consensus store" : error?.failure.what;
   log.emit({ event: "stopping", because: reason ?? String(signal.reason) });
-  if (stopReason !== null && stopReason !== "again") throw stopReason;
-  return stopReason === "again" ? "again" : "over";
+  if (error !== null) throw error;
+  return ended === "again" ? "again" : "over";
 }
 
 const RECORD_TIMEOUT_MS = 120_000;
@@ -149,7 +177,7 @@ const RECORD_TIMEOUT_MS = 120_000;
 function recordFailovers(
   { file, site, certificates }: AgentSettings,
   plan: Plan,
-  { problems }: FailoverAgent,
+  problems: Pick<ProblemBoard, "report">,
 ): AsyncDisposable {
   const identity = ["--certificates", certificates, "--as-site", site];
   const argv = outlastCommand("history", "--record", "-f", file, "--via", site, ...identity);
@@ -167,6 +195,7 @@ function recordFailovers(
 async function startSite(
   options: AgentSettings,
   plan: Plan,
+  succession: Pick<SiteAgentOptions, "planFile" | "predecessor">,
   log: Log,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
@@ -179,7 +208,7 @@ async function startSite(
   );
   if (isWitness)
     return await wireWitnessAgent(
-      { plan, site, dataDirectory, tokenFileOverride, drills, clock, log },
+      { ...succession, plan, site, dataDirectory, tokenFileOverride, drills, clock, log },
       signal,
     );
   await checkExistingData(plan, dataDirectory);
@@ -205,6 +234,7 @@ async function startSite(
     frontendArgs.push("--password-file", enginePasswordFile(join(dataDirectory, "member")));
   if (options.unsafeStaleReads === true) frontendArgs.push("--unsafe-stale-reads");
   const agentOptions = {
+    ...succession,
     site,
     dataDirectory,
     engine,

@@ -119,10 +119,10 @@ export async function admitsClients(host: string): Promise<boolean> {
   }
 }
 
-function shopClient(host: string, ca?: string): pg.Client {
+export function shopClient(host: string, ca?: string, port = 5432): pg.Client {
   const client = new pg.Client({
     host,
-    port: 5432,
+    port,
     user: "app",
     password: "app-password",
     database: "shop",

@@ -19,7 +19,12 @@ import { type Machine, newMachine, type SimulatedProcess, type World } from "./f
 import { type Network, newNetwork } from "./fakes/network.ts";
 import { openSimulatedStore, simulatedEtcdClient, simulatedStoreEngine } from "./fakes/store-client.ts";
 import { runStoreServer, type StoreLaunch } from "./fakes/store-server.ts";
-import type { Scenario } from "./scenario.ts";
+import { parseSimulatedPlan, type Scenario } from "./scenario.ts";
+import type { PlanFile } from "../../../src/failover/agent/plan/contract.ts";
+import type { Predecessor } from "../../../src/failover/agent/plan/succession.ts";
+import { startSuccessiveAgents } from "../../../src/failover/agent/plan/successive-agents.ts";
+import { openPlanFile } from "../../../src/plan/applied/plan-file.ts";
+import { awaitRollout } from "../../../src/failover/agent/plan/await-rollout.ts";
 
 export const DATA_DIRECTORY = "/outlast";
 export const MEMBER_DIRECTORY = `${DATA_DIRECTORY}/member`;
@@ -38,6 +43,8 @@ export interface Site {
   restartAgent: () => void;
   /** The agent has been asked to restart, and has not exited yet. */
   isAgentStopping: boolean;
+  /** The machine has been installed for a cluster that may not know it. */
+  isNew?: boolean;
   /** Until the returned function is called, the machine is off. */
   powerOff(): () => void;
 }
@@ -117,14 +124,22 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
     return enter;
   }
 
-  function startAgent(site: Site, process: SimulatedProcess): Promise<FailoverAgent | WitnessAgent> {
+  function startAgent(
+    site: Site,
+    process: SimulatedProcess,
+    planFile: PlanFile,
+    predecessor: Predecessor | undefined,
+  ): Promise<FailoverAgent | WitnessAgent> {
+    const current = planFile.current().plan as Scenario["plan"];
     const caller = { process, network };
     const installed = { version: "1.0.0", programs: {}, source: "simulation" };
     const options = {
-      plan,
+      plan: current,
+      planFile,
+      predecessor,
       site: site.name,
       dataDirectory: DATA_DIRECTORY,
-      storeEngine: simulatedStoreEngine(caller, plan.sites.length),
+      storeEngine: simulatedStoreEngine(caller, current.sites.length),
       storeInstalled: { ...installed, engine: "etcd" },
       openStore: (address: string) => openSimulatedStore(caller, address),
       startStoreFilter: async () => ({ problems: () => [], [Symbol.asyncDispose]: async () => {} }),
@@ -155,8 +170,27 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
         process.deliver(() => resolve("interrupted"));
       };
     });
-    await using agent = await startAgent(site, process);
-    const reason = await Promise.race([interrupted, agent.restartRequested]);
+    const planFile = await openPlanFile({
+      directory: DATA_DIRECTORY,
+      readInstalled: async () => scenario.planText,
+      load: async (text) => ({
+        plan: parseSimulatedPlan(text),
+        watch: async () => new AsyncDisposableStack(),
+      }),
+    });
+    const { clock } = process;
+    const waiting = {
+      plan,
+      site: site.name,
+      onWaiting: async () => {},
+      signal: new AbortController().signal,
+    };
+    if (site.isNew === true) await awaitRollout({ ...waiting, clock, log: tracingLog(world, site.name) });
+    await using agents = await startSuccessiveAgents((predecessor) =>
+      startAgent(site, process, planFile, predecessor),
+    );
+    const reason = await agents.run(interrupted);
+    const agent = agents.current();
     if (reason === "interrupted" && "switchOverOnStop" in agent) await agent.switchOverOnStop();
   }
 

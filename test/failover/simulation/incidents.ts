@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import type { Stage } from "./nemesis.ts";
 import type { Setup } from "./scenario.ts";
+import { APPLY_INCIDENTS } from "./apply-incidents.ts";
 
 export interface Incident extends Setup {
   /** CI runs the seeds from 1 to this. A race needs more than one. */
@@ -97,6 +98,7 @@ export const INCIDENTS = {
       await expectPrimary(stage, "london", 1);
     },
   },
+  ...APPLY_INCIDENTS,
   "distant-deposition": {
     ...THREE_SITES,
     distance: "160 ms",

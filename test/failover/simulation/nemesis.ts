@@ -32,7 +32,7 @@ export interface Injection {
 }
 
 /** What a fixed incident (incidents.ts) can do. */
-export interface Stage {
+export interface Stage extends Pick<NemesisOptions, "cluster" | "oracle" | "operator"> {
   /** The fault lasts until the result is called, or the run heals it. */
   readonly fail: (name: FaultName, site: string | null | undefined) => Heal;
   readonly command: (request: Request) => void;
@@ -195,6 +195,9 @@ export async function injectFaults(
   async function playIncident(play: (stage: Stage) => Promise<void>): Promise<void> {
     await sleep(random.below(1_000));
     await play({
+      cluster,
+      oracle,
+      operator,
       fail(name, siteName) {
         const site = sites.find((each) => each.name === siteName);
         if (site === undefined) throw new RangeError(`the incident names no site of the plan: ${siteName}`);

@@ -21,6 +21,8 @@ import { AGENT_TOKEN, type Cluster } from "./cluster.ts";
 import { settingsAt } from "./fakes/configuration.ts";
 import { databaseAt } from "./fakes/database-server.ts";
 import type { Oracle, Violate } from "./oracle.ts";
+import { proposePlan } from "../../../src/failover/client/apply-plan.ts";
+import { parseSimulatedPlan } from "./scenario.ts";
 
 export type Request = Omit<WorkflowRequestBody, "by" | "reason">;
 
@@ -29,6 +31,8 @@ export interface Operator {
   run(request: Request): Promise<number>;
   /** `outlast restart --force` or `outlast config set`. A lasting fault may hold it up, so `running` omits it. */
   operate(kind: "restart" | "config"): Promise<number>;
+  /** `outlast apply --yes`. */
+  apply(planText: string): Promise<number>;
   /** `outlast failover --to SURVIVOR --lost LOST --allow-data-loss`. */
   declareLost(survivor: string, lost: readonly string[]): Promise<number>;
   hasDeclaredLost(): boolean;
@@ -167,6 +171,12 @@ export function newOperator(cluster: Cluster, oracle: Oracle, violate: Violate):
   return {
     run,
     operate,
+    apply: (planText) =>
+      command(`${OPERATION} apply`, false, undefined, async (session) => {
+        const { lines, carryOut } = await proposePlan(session, parseSimulatedPlan(planText), planText);
+        lines.forEach((line) => session.print(line));
+        await carryOut?.();
+      }),
     declareLost,
     hasDeclaredLost: () => hasDeclaredLost,
     requests,

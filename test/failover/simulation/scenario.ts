@@ -27,6 +27,8 @@ export interface Setup {
 
 export interface Scenario extends Omit<Setup, "strategy"> {
   readonly plan: Plan<FailoverStrategy>;
+  /** JSON. */
+  readonly planText: string;
   readonly description: string;
   /** The run includes a routine operation, and the database has settings to manage. */
   readonly hasOperation: boolean;
@@ -110,9 +112,21 @@ export function scenarioOf({ layout, distance, strategy }: Setup, hasOperation: 
     metadata: { name: "shop" },
     spec,
   };
-  const parsed = parsePlan(JSON.stringify(document), "simulation.yaml");
-  if ("errors" in parsed) throw new Error(`the simulated plan is invalid: ${JSON.stringify(parsed.errors)}`);
+  const planText = JSON.stringify(document);
   const description = `${layout}, ${distance}, ${JSON.stringify(strategy)}`;
-  const plan = parsed.plan as Plan<FailoverStrategy>;
-  return { layout, distance, plan, description, hasOperation, roundTripMs };
+  return {
+    layout,
+    distance,
+    plan: parseSimulatedPlan(planText),
+    planText,
+    description,
+    hasOperation,
+    roundTripMs,
+  };
+}
+
+export function parseSimulatedPlan(text: string): Plan<FailoverStrategy> {
+  const parsed = parsePlan(text, "simulation.yaml");
+  if ("errors" in parsed) throw new Error(`the simulated plan is invalid: ${JSON.stringify(parsed.errors)}`);
+  return parsed.plan as Plan<FailoverStrategy>;
 }

@@ -61,6 +61,7 @@ before(async () => {
     grace: ["accept-loss"],
     linus: ["look"],
     edgar: ["configure"],
+    barbara: ["apply"],
     mallory: ["look", "operate", "accept-loss"],
   };
   for (const [name, may] of Object.entries(persons))
@@ -104,6 +105,7 @@ before(async () => {
           begin: async () => ({ refused: "authorised, but this stub does nothing" }),
           read: async () => null,
           settings: () => assert.fail("not asked"),
+          previewRollout: () => assert.fail("not asked"),
           addTo: (status) => status,
         },
       },
@@ -161,6 +163,12 @@ test("changing a setting needs the role configure, and a restart needs operate",
   assert.equal(await types("persons/edgar", ...set), "4 OPERATION_REFUSED");
   assert.equal(await types("persons/edgar", "restart"), "4 NEEDS_OPERATE");
   assert.equal(await types("people", ...set, "--token-file", wrongTokenFile), "2 TOKEN_UNKNOWN");
+});
+
+test("changing the plan needs the role apply, which permits nothing else", async () => {
+  assert.equal(await types("persons/edgar", "apply", ...TOKEN), "4 NEEDS_APPLY");
+  assert.equal(await types("persons/barbara", "apply"), "4 PLAN_REFUSED"); // as by an agent in Kubernetes
+  assert.equal(await types("persons/barbara", "restart"), "4 NEEDS_OPERATE");
 });
 
 test("the anonymous certificate keeps working with the token", async () => {

@@ -4,7 +4,7 @@ import { Command, InvalidArgumentError } from "commander";
 import * as z from "zod";
 import type { EngineInstallation } from "../../../engines/contracts/engine.ts";
 import { ENGINE_KINDS } from "../../../core/plan/plan.ts";
-import { loadPinnedPlan } from "../../../plan/hosts/pinned-plan.ts";
+import { openServicePlan } from "../../../plan/applied/plan-file.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { startLog } from "../../../platform/runtime/log.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
@@ -28,8 +28,13 @@ function installation(text: string): EngineInstallation {
 async function runAgent(options: AgentSettings): Promise<void> {
   const signal = interruptSignal();
   const log = startLog("agent", options.site);
-  const pinned = await loadPinnedPlan(options.file, resolve(options.data), { clock, log });
-  await runSiteAgent(options, pinned, log, signal);
+  const planFile = await openServicePlan(options.file, resolve(options.data), { clock, log });
+  await runSiteAgent(
+    { ...options, isInPod: "KUBERNETES_SERVICE_HOST" in process.env },
+    planFile,
+    log,
+    signal,
+  );
 }
 
 export function build(): Command {

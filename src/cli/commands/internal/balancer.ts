@@ -7,7 +7,7 @@ import { startDnsServerInPod } from "../../../deploy/kubernetes/balancer-only/dn
 import { startPodBalancer } from "../../../deploy/kubernetes/relay/pod-balancer.ts";
 import { newProblemBoard } from "../../../failover/agent/readiness/problem-board.ts";
 import { startProbingGateway } from "../../../failover/client-path/probing-gateway.ts";
-import { startVirtualIp } from "../../../network/balancer/virtual-ip/virtual-ip.ts";
+import { startVirtualIp, type VirtualIp } from "../../../network/balancer/virtual-ip/virtual-ip.ts";
 import { startDnsBalancer } from "../../../network/balancer/dns-balancer.ts";
 import { hasWorkload, type RoutingPlan, siteOf } from "../../../core/plan/plan.ts";
 import { type NetworkTools, TOOLS_ON_PATH } from "../../../platform/linux/network-tools.ts";
@@ -23,6 +23,10 @@ import {
   reloadTlsIdentity,
 } from "../../../platform/certificates/load-identity.ts";
 import { certificatesOption, hiddenOption } from "../../options/shared.ts";
+import { removedError } from "../../../failover/agent/plan/contract.ts";
+import { followAgents } from "../../../plan/applied/follow-agents.ts";
+import { openServicePlan } from "../../../plan/applied/plan-file.ts";
+import { supportsApply } from "../../../strategies/supports-apply.ts";
 
 interface Options extends CertificatesOption {
   readonly file: string;
@@ -67,40 +71,68 @@ async function runBalancer(options: Options): Promise<void> {
   const region = gatewayPod === null ? options.region : siteOf(declaredPlan, target.name).region;
   const log = startLog("balancer", region === undefined ? target.name : `gateway/${region}`);
   const stateDirectory = options.state ?? null;
-  const pinned = await pinPlan(declaredPlan, options.file, stateDirectory, { clock: systemClock, log });
-  const { plan } = pinned;
+  const runtime = { clock: systemClock, log };
+  const followsAgents =
+    supportsApply(declaredPlan) && podAddresses === undefined;
+  const planFile =
+    followsAgents && stateDirectory !== null
+      ? await openServicePlan(options.file, stateDirectory, runtime)
+      : null;
+  const pinned = planFile?.current() ?? (await pinPlan(declaredPlan, options.file, stateDirectory, runtime));
   const server = target.kind === "site" ? { site: target.name } : { region: target.name };
   // A gateway pod is only a TLS client, so its certificate need not name an address of the plan.
   const holder = gatewayPod === null ? server : null;
   const tlsOptions = { ...options, stageDirectory: options.state };
-  await loadTlsIdentity(plan, tlsOptions, holder, systemClock);
-  await using _identity = reloadTlsIdentity(plan, tlsOptions, holder, { clock: systemClock, log });
-  const common = { plan, stateDirectory, log, clock: systemClock };
+  await loadTlsIdentity(pinned.plan, tlsOptions, holder, systemClock);
+  await using _identity = reloadTlsIdentity(pinned.plan, tlsOptions, holder, { clock: systemClock, log });
   const tools = toolsIn(options.tools);
-  await using _running =
-    podAddresses !== undefined
-      ? hasWorkload(plan)
-        ? await startPodBalancer({ ...common, site: target.name, gatewayPod, podAddresses, tools })
-        : await startDnsServerInPod({ ...common, site: target.name })
-      : target.kind === "site"
-        ? await startDnsBalancer({
-            ...common,
-            site: target.name,
-            expectsOffers: "KUBERNETES_SERVICE_HOST" in process.env,
-          })
-        : await startProbingGateway({
-            ...common,
-            region: target.name,
-            startPlane:
-              options.kernelPath && hasWorkload(plan)
-                ? (generation) => startVirtualIp({ ...common, region: target.name, generation, tools })
-                : null,
-          });
   const problems = newProblemBoard(log);
-  await using _hostNames = await pinned.watch((hostProblems) => problems.report("host names", hostProblems));
-  logStarted(log);
-  await manager.ready();
-  await runUntilAborted(log, signal);
+  // The virtual IP outlasts the gateway of one plan, and with it the clients' connections.
+  await using lasting = new AsyncDisposableStack();
+  let virtualIp: VirtualIp | undefined;
+
+  async function start(plan: RoutingPlan): Promise<AsyncDisposable> {
+    const common = { plan, stateDirectory, ...runtime };
+    if (podAddresses !== undefined)
+      return hasWorkload(plan)
+        ? await startPodBalancer({ ...common, plan, site: target.name, gatewayPod, podAddresses, tools })
+        : await startDnsServerInPod({ ...common, site: target.name });
+    if (target.kind === "site")
+      return await startDnsBalancer({
+        ...common,
+        site: target.name,
+        expectsOffers: "KUBERNETES_SERVICE_HOST" in process.env,
+      });
+    const startPlane = async (generation: number) => {
+      virtualIp ??= lasting.use(await startVirtualIp({ ...common, region: target.name, generation, tools }));
+      virtualIp.setPlan(plan);
+      return { ...virtualIp, [Symbol.asyncDispose]: async () => {} };
+    };
+    return await startProbingGateway({
+      ...common,
+      region: target.name,
+      startPlane: options.kernelPath && hasWorkload(plan) ? startPlane : null,
+    });
+  }
+
+  const addressIn = ({ sites, regions }: RoutingPlan) =>
+    target.kind === "site"
+      ? sites.find(({ name }) => name === target.name)?.address
+      : regions.find(({ name }) => name === target.name)?.gateway;
+  for (let isFirst = true; ; isFirst = false) {
+    const { plan, watch } = planFile?.current() ?? pinned;
+    await using _running = await start(plan);
+    await using _hostNames = await watch((hostProblems) => problems.report("host names", hostProblems));
+    if (isFirst) {
+      logStarted(log);
+      await manager.ready();
+    }
+    const ended = planFile && (await followAgents({ planFile, addressIn, problems, ...runtime, signal }));
+    if (ended === "removed")
+      throw removedError(`this ${target.kind === "site" ? "site" : "gateway"}`, plan.name);
+    if (ended !== "changed") return await runUntilAborted(log, signal);
+    log.info(`revision ${planFile?.current().revision} of the plan takes effect`);
+  }
 }
 
 export function build(): Command {

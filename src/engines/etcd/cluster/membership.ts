@@ -234,3 +234,26 @@ async function respondingMemberId(
   const status = await etcd.call(Maintenance.method.status, {}, { signal: bounded, readOnly: true });
   return status.kind === "done" ? (status.value.header?.memberId ?? null) : null;
 }
+
+/** Removes a site's member through the member at `through`, and succeeds if there is none. A later site at its address stays. */
+export async function removeEtcdMember(
+  through: MemberLocation,
+  site: { readonly name: string; readonly address: string },
+  signal: AbortSignal,
+  ports: EtcdPorts,
+): Promise<Outcome> {
+  await using etcd = startEtcdClient(through.address, ports.client);
+  const options = () => leaderCall(signal, linkTimeoutMs(CALL_TIMEOUT_MS, "session", through));
+  const list = await listEtcdMembers(etcd, options());
+  if (list.kind !== "done") return list;
+  const isAddressReused = through.members.some(
+    ({ name, address }) => address === site.address && name !== site.name,
+  );
+  const member = list.value.members.find(
+    ({ name, peerURLs }) =>
+      peerURLs.includes(etcdPeerUrl(site.address, ports)) && (name === site.name || !isAddressReused),
+  );
+  if (member === undefined) return done(undefined);
+  const removed = await etcd.call(Cluster.method.memberRemove, { ID: member.ID }, options());
+  return removed.kind === "done" ? done(undefined) : removed;
+}

@@ -16,11 +16,15 @@ export const IS_STANDBY_SLOT_SQL = `starts_with(slot_name, '${PREFIX}')`;
 /** Slot names cannot contain "-". */
 export const standbySlotName = (name: string): string => `${PREFIX}${name.replaceAll("-", "_")}`;
 
-/** An invalidated slot is recreated, because its standby will be reseeded and return under the same name. */
+/**
+ * An invalidated slot is recreated, because its standby will be reseeded and return under the same name. The slot of a removed
+ * site is dropped, because it would retain WAL.
+ */
 export function createStandbySlotsSql({ name: own, members }: Pick<MemberSpec, "name" | "members">): string {
   const others = members.filter(({ name }) => name !== own).map(({ name }) => `'${standbySlotName(name)}'`);
   return `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
-WHERE ${SYNCS_SLOTS_SQL} AND slot_name = ANY(ARRAY[${others.join(", ")}]::name[]) AND wal_status = 'lost' AND NOT active;
+WHERE ${SYNCS_SLOTS_SQL} AND ${IS_STANDBY_SLOT_SQL} AND NOT active
+  AND (wal_status = 'lost' OR slot_name <> ALL(ARRAY[${others.join(", ")}]::name[]));
 SELECT pg_create_physical_replication_slot(slot) FROM unnest(ARRAY[${others.join(", ")}]::name[]) AS slot
 WHERE ${SYNCS_SLOTS_SQL} AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = slot)`;
 }

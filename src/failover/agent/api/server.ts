@@ -10,6 +10,8 @@ import {
   type OperationResponse,
   type OperationRequestBody,
   type SettingsResponse,
+  type PlanPreview,
+  planPreviewRequestSchema,
 } from "../../../core/api/operations.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/api/metrics-text.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -53,6 +55,8 @@ import {
   type WorkflowRequestBody,
   workflowRequestSchema,
 } from "../../../core/api/agent-workflows.ts";
+import { type PlanSettings, type SiteIdentity, NO_APPLY_MESSAGE } from "../../../core/api/applied-plan.ts";
+import type { PlanFollower } from "../plan/follower.ts";
 
 export interface AgentHandlers {
   readonly site: string;
@@ -70,6 +74,10 @@ export interface AgentHandlers {
   readonly drills?: AgentDrillOptions | undefined;
   /** Present only for single-primary strategies. */
   readonly securing?: Securing;
+  /** Null or absent if the plan cannot be changed while the agent runs. */
+  readonly planFollower?: PlanFollower | null;
+  /** Whether an agent with another plan is taking over. It would not know what this one had promised meanwhile. */
+  readonly isRetired?: () => boolean;
 }
 
 /** A request that was not accepted. */
@@ -125,13 +133,16 @@ export interface OperationHandlers {
     names: readonly string[],
     includeSecrets: boolean,
   ): Promise<SettingsResponse | { readonly refused: string }>;
+  previewRollout(settings: PlanSettings): Promise<NonNullable<PlanPreview["rollout"]>>;
   /** Adds operations and pending restarts. */
   addTo(status: AgentStatus): AgentStatus;
 }
 
-const OPERATION_BYTES_MAX = 16 * 1_024;
+/** Enough for a plan with its DNS records. */
+const OPERATION_BYTES_MAX = 256 * 1_024;
 const PROBE_REPORT_BYTES_MAX = 8 * 1_024;
 const TOKEN_REQUIRED = "this request requires the agent's token (authorization: Bearer …)";
+const RETIRED = "the agent is changing to a new plan: try again in a few seconds";
 const ONLY_A_WITNESS =
   "this site is a witness and has no data to recover: choose a data site with --to, or restore a backup";
 
@@ -233,6 +244,34 @@ function addOperationRoutes(app: FastifyInstance, operations: OperationHandlers,
   );
 }
 
+function addPlanRoutes(
+  app: FastifyInstance,
+  follower: PlanFollower | null,
+  { token, operations }: WorkflowHandlers,
+): void {
+  app.get(AGENT_ROUTES.plan.path, (_request, reply) => {
+    const running = follower?.running();
+    return running?.revision == null
+      ? send(reply, 404, { error: "this site has no applied plan" })
+      : send(reply, 200, {
+          workload: running.plan.name,
+          revision: running.revision,
+          settings: running.settings,
+        });
+  });
+  app.post(AGENT_ROUTES.previewPlan.path, { bodyLimit: OPERATION_BYTES_MAX }, async (request, reply) => {
+    const denial = authorisationFailure(request, ["apply"], token);
+    if (denial !== null) return send(reply, denial.status, denial.body);
+    const parsed = planPreviewRequestSchema.safeParse(request.body);
+    if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
+    if (follower === null) return send(reply, 409, { error: NO_APPLY_MESSAGE });
+    const comparison = await follower.file.compare(parsed.data.text);
+    if ("refused" in comparison) return send(reply, 409, { error: comparison.refused });
+    const rollout = await operations?.previewRollout(comparison.settings);
+    return send(reply, 200, { ...comparison, revision: follower.running().revision, rollout });
+  });
+}
+
 function addTlsStageRoutes(app: FastifyInstance, securing: Securing | undefined): void {
   app.get(AGENT_ROUTES.tlsStage.path, (_request, reply) => send(reply, 200, { stage: tlsStage() }));
   app.post(AGENT_ROUTES.advanceTlsStage.path, async ({ headers, body }, reply) => {
@@ -265,15 +304,19 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
       ...(handlers.workflows?.operations?.addTo(baseStatus) ?? baseStatus),
       ...(drill === null ? {} : { drill }),
       ...(handlers.plan === undefined ? {} : { creationValues: creationValuesOf(handlers.plan) }),
+      ...(handlers.planFollower == null ? {} : { plan: handlers.planFollower.status() }),
       tlsStage: tlsStage(),
       ...(identity === null || identity.isFromToken === true
         ? {}
         : { certificate: { endsAt: identity.endsAt } }),
     };
   };
-  app.addHook("onRequest", async ({ raw }, reply) => {
+  app.addHook("onRequest", async ({ raw, method, url }, reply) => {
     const denial = readRefusal(raw);
-    return denial === null ? undefined : send(reply, 403, denial);
+    if (denial !== null) return send(reply, 403, denial);
+    if (method !== "POST" || handlers.isRetired?.() !== true) return undefined;
+    // A preview is optional for each site, so it counts as unanswered.
+    return send(reply, url === AGENT_ROUTES.previewPlan.path ? 503 : 409, { error: RETIRED });
   });
   if (drills !== undefined && drillSlot !== null)
     addDrillRoute(app, handlers.site, drillSlot, {
@@ -316,6 +359,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
     if (workflows.operations !== undefined) addOperationRoutes(app, workflows.operations, workflows.token);
     if (workflows.checkSite !== undefined) addSiteCheckRoute(app, workflows.checkSite);
     addReviewRoute(app, workflows);
+    addPlanRoutes(app, handlers.planFollower ?? null, workflows);
     app.post(AGENT_ROUTES.startWorkflow.path, async (request, reply) => {
       const parsed = workflowRequestSchema.safeParse(request.body);
       // Authorise first, so that an unauthorised client learns nothing from validation errors.
@@ -358,6 +402,14 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
         : send(reply, 200, { site: handlers.site, items });
     });
   }
+  return await listenAsAgent(app, { name: handlers.site, address });
+}
+
+/** Throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
+export async function listenAsAgent(
+  app: FastifyInstance,
+  { name, address }: SiteIdentity,
+): Promise<AsyncDisposable> {
   try {
     await app.listen({ host: address, port: PORTS.agent });
   } catch (cause) {
@@ -370,7 +422,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
         code === "EADDRINUSE"
           ? "another process is listening on this port"
           : `cannot listen on this address: ${errorMessage(cause)}`,
-      where: `agent of ${handlers.site}, ${hostPort(address, PORTS.agent)}`,
+      where: `agent of ${name}, ${hostPort(address, PORTS.agent)}`,
       next: "stop the other process ('ss -ltnp' shows it), or give the site an address of this host",
       cause,
     });

@@ -10,12 +10,16 @@ import { startHealthServer } from "./server.ts";
 import { type AgentStatus, runsAsStandby, reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 
 export interface HealthEndpointsOptions {
-  readonly plan: Plan;
+  /** The sites can change while the endpoints run. */
+  readonly plan: () => Plan;
   readonly site: string;
   readonly port: number;
-  readonly agent: Pick<FailoverAgent, "status" | "report" | "observed" | "problems">;
+  readonly agent: Pick<FailoverAgent, "status" | "report" | "observed"> & {
+    readonly problems: Pick<ProblemBoard, "report">;
+  };
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -24,7 +28,7 @@ export interface HealthEndpointsOptions {
 export function startHealthEndpoints(options: HealthEndpointsOptions): Promise<AsyncDisposable> {
   const { plan, site, port, agent, clock, log, signal } = options;
   const addressOfSite = (name: string) =>
-    requireAddress(plan.sites.find((each) => each.name === name)?.address ?? null, `site ${name}`);
+    requireAddress(plan().sites.find((each) => each.name === name)?.address ?? null, `site ${name}`);
   const measureLag = replayLagMeter({
     status: agent.status,
     observed: agent.observed,
@@ -34,7 +38,7 @@ export function startHealthEndpoints(options: HealthEndpointsOptions): Promise<A
     },
     clock,
   });
-  const primaryTakesReaders = plan.balancer.readers?.otherwise !== "nobody";
+  const primaryTakesReaders = plan().balancer.readers?.otherwise !== "nobody";
   return startHealthServer({
     address: addressOfSite(site),
     port,

@@ -14,7 +14,7 @@ import type { ProblemBoard } from "../readiness/problem-board.ts";
 export interface RoleChangeHookOptions {
   readonly plan: Plan;
   readonly hook: RoleChangeHook;
-  readonly agent: Pick<FailoverAgent, "status" | "problems">;
+  readonly agent: Pick<FailoverAgent, "status"> & { readonly problems: Pick<ProblemBoard, "report"> };
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -31,6 +31,8 @@ export interface LeaseServicesOptions extends AgentContext {
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
   readonly discardsUnappliedLog?: boolean;
+  /** Ends the renewals and the admission of readers, which outlast `signal` while the agent is being replaced. */
+  readonly fenceSignal: AbortSignal;
   readonly onOpened: () => void;
   readonly onFenceGone: (error: OutlastError) => void;
 }
@@ -49,6 +51,8 @@ export interface LeaseServices extends Pick<HolderActions, "perform" | "lastConf
   /** How often the lease has lapsed since the agent started. */
   lapseCount(): number;
   run(): Promise<unknown>;
+  /** Runs until `fenceSignal` aborts. */
+  admitReaders(): Promise<unknown>;
 }
 
 /** An allowance for the time between measuring the lag and sending the renewal that relies on it. */
@@ -111,7 +115,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     },
     clock,
     log,
-    signal,
+    signal: options.fenceSignal,
     dispatch: decisions.dispatch,
     onOpened: options.onOpened,
   });
@@ -123,7 +127,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     stalenessWithoutPrimaryMs: fullPlan.strategy.readOnlyWithoutQuorumMs,
     clock,
     log,
-    signal,
+    signal: options.fenceSignal,
   });
   const fenceMonitor = startFenceMonitor({ ...options, onBeyondRepair: options.onFenceGone });
   return {
@@ -153,14 +157,15 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     },
     throttleReason: writeGate.throttleReason,
     lapseCount: lapseCount.count,
+    // The ledger's readers use its front-end instead, except in a partition table that tests this port.
+    admitReaders: async () =>
+      hasUserDatabases(fullPlan) || fullPlan.strategy.readOnlyWithoutQuorumMs !== undefined
+        ? await readGate.run()
+        : null,
     run: () =>
       Promise.all([
         writeGate.run(),
         watchLapses(),
-        // The ledger's readers use its front-end instead, except in a partition table that tests this port.
-        hasUserDatabases(fullPlan) || fullPlan.strategy.readOnlyWithoutQuorumMs !== undefined
-          ? readGate.run()
-          : null,
         maintainSynchronousSet({ ...options, author: authors.quorum, isLapsed: lapseCount.isLapsed }),
         fenceMonitor.run(),
         nonces.keepAhead(decisions.state, problems, clock, signal),

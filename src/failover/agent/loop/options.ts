@@ -32,6 +32,8 @@ import type { AgentDrillOptions } from "../api/drills.ts";
 import type { WalArchiveFetcher } from "../standby/rejoin.ts";
 import type { FailoverPolicy } from "./policy.ts";
 import { delayBetween, planDelay, planLeaseTimings } from "../../../core/failover/link-timings.ts";
+import type { PlanFile } from "../plan/contract.ts";
+import type { Predecessor } from "../plan/succession.ts";
 
 export interface FenceTarget {
   readonly workload: string;
@@ -70,6 +72,10 @@ export interface FailoverAgentOptions {
   readonly restoreBackup?: RestoreInto | undefined;
   /** Absent if the plan has no WAL archive. */
   readonly walArchive?: WalArchiveFetcher | undefined;
+  /** Absent if the plan cannot be changed while the agent runs. */
+  readonly planFile?: PlanFile | undefined;
+  /** The agent that has run the previous plan in this process. */
+  readonly predecessor?: Predecessor | undefined;
   readonly unsafeNoFsync: boolean;
   /** For positive controls only: the rules with one deliberate defect. */
   readonly rules?: SafetyRules;

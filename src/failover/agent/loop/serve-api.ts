@@ -10,6 +10,7 @@ import type { WorkflowServices } from "../workflow/workflows.ts";
 import type { FailoverAgentOptions } from "./options.ts";
 import type { AgentContext } from "./site-resources.ts";
 import type { StatusProvider } from "./status-provider.ts";
+import type { PlanFollower } from "../plan/follower.ts";
 
 interface RequestHandlers {
   readonly statusProvider: StatusProvider;
@@ -17,12 +18,13 @@ interface RequestHandlers {
   readonly clientPath: ClientPath;
   readonly readiness: ReadinessChecks;
   readonly workflows: WorkflowServices;
+  readonly planFollower: PlanFollower | null;
 }
 
 export function serveAgentApi(
   options: FailoverAgentOptions,
   context: AgentContext,
-  { statusProvider, store, clientPath, readiness, workflows }: RequestHandlers,
+  { statusProvider, store, clientPath, readiness, workflows, planFollower }: RequestHandlers,
 ): Promise<AsyncDisposable> {
   const { dataDirectory, engine } = options;
   const { site, plan, spec, storeMember } = context;
@@ -34,6 +36,8 @@ export function serveAgentApi(
     peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),
     recordProbes: clientPath.receive,
     drills: options.drills,
+    planFollower,
+    isRetired: () => context.signal.aborted,
     securing: siteSecuring({
       ...options,
       self: plan.self,

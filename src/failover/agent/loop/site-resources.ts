@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fencedEngineAddress } from "../../../core/plan/site-address.ts";
 import { fenceHoldMs } from "../../../core/failover/lease-timings.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
-import type { Fence } from "../../fence/contract.ts";
+import type { Fence, FenceTimings } from "../../fence/contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
@@ -27,6 +27,8 @@ import {
   dataMemberSpec,
 } from "./options.ts";
 import { currentHost } from "../../host.ts";
+import { orThrow } from "../../../core/outcome.ts";
+import { type FenceLoan, type Inheritance, lendFence, type ProcessResources } from "../plan/succession.ts";
 
 /** This site's swap authors, each with its own cell. */
 const authorsOf = (site: string) => ({
@@ -63,13 +65,20 @@ export interface AgentContext extends SiteResources {
   readonly signal: AbortSignal;
 }
 
-/** Registers every resource on `stack`. Throws OutlastError (DATA_FOLDER_LOCKED, or the fence's errors). */
-export async function acquireSiteResources(
+const peerAddresses = ({ members, self }: FailoverPlan): string[] =>
+  members.filter(({ name }) => name !== self.name).map(({ address }) => address);
+const fenceTimingsOf = ({ timings }: FailoverPlan): FenceTimings => ({
+  ...timings,
+  holdMs: fenceHoldMs(timings),
+});
+
+/** Throws OutlastError (DATA_FOLDER_LOCKED, or the fence's errors). */
+export async function acquireProcessResources(
   options: FailoverAgentOptions,
   plan: FailoverPlan,
-  stack: AsyncDisposableStack,
-): Promise<SiteResources> {
-  const { site, dataDirectory } = options;
+): Promise<ProcessResources> {
+  const { dataDirectory } = options;
+  await using stack = new AsyncDisposableStack();
   await currentHost().makeDirectory(dataDirectory);
   const lock = await currentHost().tryFileLock(join(dataDirectory, "lock"));
   if (lock === null) throw dataDirectoryLocked(dataDirectory);
@@ -83,16 +92,32 @@ export async function acquireSiteResources(
       workload: options.plan.name,
       address: spec.address,
       engineAddress: fencedEngineAddress(spec.address),
-      peers: plan.members.filter(({ name }) => name !== site).map(({ address }) => address),
+      peers: peerAddresses(plan),
       ...sitePortsOf(options),
-      timings: { ...plan.timings, holdMs: fenceHoldMs(plan.timings) },
+      timings: fenceTimingsOf(plan),
       engineUser: (await currentHost().foreignOwner(engineOwnedDirectory(spec.memberDirectory)))?.uid ?? null,
     }),
   );
+  return { lockFd: lock.fd, metadataFile, fence, owner: stack.move() };
+}
+
+/** Registers every resource on `stack`. */
+export async function acquireSiteResources(
+  options: FailoverAgentOptions,
+  plan: FailoverPlan,
+  { lockFd, metadataFile, fence: ownFence }: ProcessResources,
+  inheritance: Inheritance | undefined,
+  stack: AsyncDisposableStack,
+): Promise<SiteResources & { readonly fenceLoan: FenceLoan }> {
+  const { site } = options;
+  const spec = dataMemberSpec(options, plan, lockFd);
+  if (inheritance !== undefined) orThrow(await ownFence.setPeers(peerAddresses(plan)));
+  const fenceLoan = lendFence(ownFence, fenceTimingsOf(plan), inheritance?.dataSite?.retired ?? null);
   const authors = authorsOf(site);
   const { storeMember, storeClient, peerStores, storeFilter } = stack.use(
     await startStoreAccess({
       ...options,
+      inherited: inheritance?.storeProcess,
       self: plan.self,
       voters: plan.voters,
       plan: options.plan,
@@ -106,11 +131,18 @@ export async function acquireSiteResources(
   );
   // The survivor of a forced recovery goes on without standbys, whatever the plan says.
   const memberSpec = peerStores.ownRecovery === null ? spec : { ...spec, continuesWithoutStandby: true };
-  const member = stack.use(await startDataMember({ ...options, spec: memberSpec }));
+  const member = stack.use(
+    await startDataMember({
+      ...options,
+      spec: memberSpec,
+      inherited: inheritance?.dataSite?.databaseProcess,
+    }),
+  );
   return {
     metadataFile,
     spec: memberSpec,
-    fence,
+    fence: fenceLoan.fence,
+    fenceLoan,
     storeMember,
     storeClient,
     peerStores,

@@ -15,7 +15,7 @@ import {
   UNREADABLE_STARTS_MIN,
 } from "./consensus-decision.ts";
 import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
-import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
+import { asInherited, type SupervisedProcess, restartDelayMs } from "./supervise.ts";
 import { consensusPeers, type ConsensusPeersOptions, type PeerSurvey } from "./consensus-peers.ts";
 import { currentHost } from "../../host.ts";
 
@@ -37,6 +37,8 @@ export interface ConsensusMember extends AsyncDisposable {
   status(): ConsensusMemberStatus;
   /** Polls the member once. */
   poll(signal: AbortSignal): Promise<void>;
+  /** Ends the supervision, and returns the process, which keeps running. */
+  detach(): Promise<SupervisedProcess | null>;
 }
 
 const WAIT_MS = 150;
@@ -68,6 +70,8 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     asksPerson: null,
   };
   let running: SupervisedProcess | null = null;
+  const detached = Promise.withResolvers<null>();
+  let isDetached = false;
   let isReady = false;
   let failedStarts = 0;
   let startFailures: readonly string[] = [];
@@ -151,8 +155,10 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     isReady = false;
     updateStatus({ state: "running", because, pid, attached });
     log.emit({ event: "member-started", member: spec.name, pid, attached });
-    if (stop.signal.aborted) await process.stop(MEMBER_STOP_GRACE_MS);
-    const { code, signal } = await process.exited;
+    if (stop.signal.aborted && !isDetached) await process.stop(MEMBER_STOP_GRACE_MS);
+    const exit = await Promise.race([process.exited, detached.promise]);
+    if (exit === null) return;
+    const { code, signal } = exit;
     running = null;
     log.emit({ event: "member-exited", member: spec.name, code, signal });
     failedStarts = isReady ? 0 : failedStarts + 1;
@@ -170,7 +176,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
 
   async function supervise(): Promise<void> {
     updateStatus({ data: await readDataState() });
-    const attached = await launcher.attach();
+    const attached = options.inherited ?? (await launcher.attach());
     if (attached !== null) await untilExit(attached, "still running from before the agent restarted");
     while (!stop.signal.aborted) {
       const decision = await decide();
@@ -217,6 +223,15 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   return {
     status: () => status,
     poll,
+    async detach() {
+      isDetached = true;
+      stop.abort();
+      detached.resolve(null);
+      await supervision;
+      const process = asInherited(running);
+      running = null;
+      return process;
+    },
     [Symbol.asyncDispose]: async () => {
       stop.abort();
       await running?.stop(MEMBER_STOP_GRACE_MS);

@@ -10,7 +10,7 @@ import type {
 } from "../../../engines/contracts/engine.ts";
 import { diskOutcome, orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
-import { type SupervisedProcess, restartDelayMs } from "./supervise.ts";
+import { asInherited, type SupervisedProcess, restartDelayMs } from "./supervise.ts";
 import { abortAfter } from "../../../platform/runtime/clock.ts";
 import { currentHost } from "../../host.ts";
 
@@ -57,6 +57,8 @@ export interface DataMember extends AsyncDisposable {
   onExit(callback: () => void): void;
   /** Stops the engine until `start` is called. It is killed if it does not shut down cleanly within `graceMs`. */
   stop(graceMs: number): Promise<void>;
+  /** Ends the supervision, and returns the process, which keeps running. */
+  detach(): Promise<SupervisedProcess | null>;
 }
 
 /** For a planned shutdown, which writes a checkpoint. */
@@ -80,7 +82,8 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   const stopController = new AbortController();
   let shouldRun = false;
   let wake = Promise.withResolvers<void>();
-  let running: SupervisedProcess | null = await launcher.attach();
+  let running: SupervisedProcess | null = options.inherited ?? (await launcher.attach());
+  const detached = Promise.withResolvers<null>();
   let processIdentity = running === null ? null : await identifyProcess(running.pid);
   const exitCallbacks: (() => void)[] = [];
   let failedStarts = 0;
@@ -120,7 +123,9 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
         if (!shouldRun) await child.stop(KILL_GRACE_MS); // `stop` was called during the start
       }
       log.emit({ event: "member-started", member: spec.name, pid: running.pid, attached: running.attached });
-      const { code, signal } = await running.exited;
+      const exit = await Promise.race([running.exited, detached.promise]);
+      if (exit === null) return;
+      const { code, signal } = exit;
       running = null;
       processIdentity = null;
       for (const callback of exitCallbacks) callback();
@@ -209,6 +214,15 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       const child = running;
       if (child === null) return;
       await shutDownCleanly(child, graceMs);
+    },
+    async detach() {
+      stopController.abort();
+      detached.resolve(null);
+      wakeUp();
+      await supervision;
+      const process = asInherited(running);
+      running = null;
+      return process;
     },
     async [Symbol.asyncDispose]() {
       stopController.abort();

@@ -21,6 +21,8 @@ export interface MemberProcessOptions {
   readonly spec: MemberSpec;
   /** The agent's own directory, which contains the member's data. */
   readonly dataDirectory: string;
+  /** The process that the previous agent of this process has detached from. */
+  readonly inherited?: SupervisedProcess | null | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }

@@ -92,6 +92,15 @@ async function terminate(identity: ProcessIdentity, graceMs: number, clock: Cloc
   }
 }
 
+/** Describes a process for the next supervisor, which did not start it. */
+export const asInherited = (running: SupervisedProcess | null): SupervisedProcess | null =>
+  running && {
+    pid: running.pid,
+    attached: true,
+    exited: running.exited,
+    stop: (graceMs) => running.stop(graceMs),
+  };
+
 const RESTART_DELAY_MAX_MS = 5_000;
 
 /**

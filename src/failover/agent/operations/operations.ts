@@ -25,9 +25,16 @@ import { OPERATION_PERFORMERS, type OperationStepsOptions, type OperationStepOut
 import { type OperationsChange, startOperationStore, type StoredOperations } from "./store.ts";
 import type { OperationHandlers } from "../api/server.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
+import {
+  storedPlanAfter,
+  withRestartSteps,
+  withSilentSite,
+} from "../../state-machine/operations/plan-rollout.ts";
+import { PLAN_PERFORMERS, type PlanStepsOptions } from "./plan-steps.ts";
 
 export type OperationRunnerOptions = Omit<OperationStepsOptions, "settings" | "rotatePassword"> &
   Omit<OperationRequestsOptions, "store"> &
+  Pick<PlanStepsOptions, "storeMember" | "started"> &
   SiteSettingsOptions & { readonly storeClient: StoreClient };
 
 export interface OperationRunner {
@@ -45,12 +52,12 @@ const PROBE_EVERY_MS = 2_500;
 const EXPIRED_MS = 30 * 60_000;
 
 export function startOperationRunner(options: OperationRunnerOptions): OperationRunner {
-  const { site, decisions, clock, log, signal } = options;
+  const { site, decisions, planFollower, clock, log, signal } = options;
   const store = startOperationStore(options.storeClient, `${site}/operations`, clock.wall);
   const settings = startSiteSettings(options, store, () => stored?.settings ?? null);
   const rotatePassword = (timeoutSignal: AbortSignal) =>
     rotateEnginePassword({ storeClient: options.storeClient, author: `${site}/rotation` }, timeoutSignal);
-  const beginOperation = startOperationRequests({ ...options, store });
+  const requests = startOperationRequests({ ...options, store });
   const enqueueRead = serialQueue();
   let stored: StoredOperations | null = null;
   /** This site's step for the record with this revision. Its outcome is kept until the store has recorded it. */
@@ -71,6 +78,23 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
     await refresh();
   }
 
+  /** The restarts within a rollout are those of `outlast restart --site`. */
+  async function performStep(
+    running: RoutineOperation,
+    { kind }: OperationStep,
+  ): Promise<OperationStepOutcome> {
+    const stepOptions = { ...options, settings, rotatePassword };
+    const { rollout } = running;
+    if (rollout !== undefined && planFollower !== null && kind in PLAN_PERFORMERS)
+      return await PLAN_PERFORMERS[kind as keyof typeof PLAN_PERFORMERS](
+        { ...stepOptions, planFollower },
+        { ...running, rollout },
+      );
+    const operation: RoutineOperation =
+      rollout === undefined ? running : { ...running, request: { kind: "restart", site } };
+    return await OPERATION_PERFORMERS[kind as keyof typeof OPERATION_PERFORMERS](stepOptions, operation);
+  }
+
   /** The step runs in the background, because the status and the settings depend on further polls. */
   async function perform(
     snapshot: StoredOperations,
@@ -80,7 +104,7 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
     const revision = snapshot.revisions.running;
     if (currentStep?.revision !== revision) {
       if (currentStep !== null && currentStep.outcome === undefined) return; // one step at a time
-      const stepDone = OPERATION_PERFORMERS[step.kind]({ ...options, settings, rotatePassword }, running)
+      const stepDone = performStep(running, step)
         .catch((cause: Error): OperationStepOutcome => ({ refused: cause.message }))
         .then((outcome) => void (currentStep = { revision, outcome }));
       currentStep = { revision };
@@ -95,8 +119,12 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
     const changedSettings = Object.entries(changes ?? {}).map(
       ([name, value]) => [name, { value, change: running.id }] as const,
     );
+    const plan = storedPlanAfter(step.kind, running, snapshot.plan);
+    const next =
+      step.kind === "join" ? withRestartSteps(running, servingPrimary(decisions) ?? site) : running;
     await write(snapshot, {
-      running: withStepResult(running, outcome),
+      running: withStepResult(next, outcome),
+      ...(plan === null ? {} : { plan }),
       ...(changes === null
         ? {}
         : { settings: { ...snapshot.settings, ...Object.fromEntries(changedSettings) } }),
@@ -127,6 +155,7 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
 
   async function current(): Promise<CurrentStep | "idle" | "wait"> {
     const snapshot = await refresh();
+    await planFollower?.follow(snapshot);
     if (snapshot !== null) await checkSchedule(snapshot);
     if (snapshot?.running == null) return "idle";
     const { running, revisions } = snapshot;
@@ -145,14 +174,19 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
         return typeof status === "object" && status.operations?.running?.id === running.id;
       },
       perform: () => perform(snapshot, running, step),
-      takeOver: () => fail(`the agent of ${step.site} has stopped answering`),
+      takeOver() {
+        const continued = withSilentSite(running, site);
+        return continued === null
+          ? fail(`the agent of ${step.site} has stopped answering`)
+          : write(snapshot, { running: continued });
+      },
     };
   }
 
   return {
     handlers: {
       async begin(body, certifiedName) {
-        const started = await beginOperation(body, certifiedName);
+        const started = await requests.begin(body, certifiedName);
         await refresh();
         return started;
       },
@@ -161,6 +195,7 @@ export function startOperationRunner(options: OperationRunnerOptions): Operation
         return operation && operationResponseOf(operation);
       },
       settings: settings.describe,
+      previewRollout: requests.previewRollout,
       addTo(status) {
         const responseOf = (record?: RoutineOperation | null) =>
           record == null ? null : operationResponseOf(record);

@@ -1,6 +1,6 @@
 // Accepts or refuses requests for routine operations, and describes operations for status and history.
 import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../../core/api/oldest-release.ts";
-import type { OperationResponse, OperationRequestBody } from "../../../core/api/operations.ts";
+import type { OperationResponse, OperationRequestBody, PlanPreview } from "../../../core/api/operations.ts";
 import { describeSettingChanges } from "../../../core/failover/setting-changes.ts";
 import type { EngineConfiguration } from "../../../engines/contracts/engine.ts";
 import {
@@ -14,17 +14,23 @@ import { promotionRefusal } from "../../state-machine/workflows/switchover-targe
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { type ClusterStateOptions, type ClusterState, readClusterState } from "./cluster-state.ts";
-import type { OperationStore } from "./store.ts";
+import type { OperationStore, StoredOperations } from "./store.ts";
 import type { NotAccepted } from "../api/server.ts";
 import { NEEDS_STANDBYS_MESSAGE } from "../loop/policy.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
 import { WRITE_UNCONFIRMED } from "../store/client.ts";
 import { currentHost } from "../../host.ts";
+import { NO_APPLY_MESSAGE, type PlanSettings } from "../../../core/api/applied-plan.ts";
+import { canonicalJson } from "../../../core/text/canonical-json.ts";
+import type { PlanFollower } from "../plan/follower.ts";
+import { proposeRollout } from "./plan-steps.ts";
 
 export interface OperationRequestsOptions extends ClusterStateOptions {
   readonly withoutStandbys: boolean;
   readonly configuration: EngineConfiguration | null;
   readonly store: OperationStore;
+  /** Null if the plan cannot be changed while the agent runs. */
+  readonly planFollower: PlanFollower | null;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -76,6 +82,8 @@ function summaryOf(request: OperationRequest, primary: string): string {
       return `reload of ${request.site ?? "all sites"}`;
     case "config":
       return describeSettingChanges(request.changes);
+    case "apply":
+      return "change of the plan";
     case "rotate-credentials":
       return "rotation of the password of the role outlast";
     case "scheduled-switchover":
@@ -92,11 +100,15 @@ function participationRefusal(site: string, { statuses }: ClusterState): string 
   return isAgentTooOld(status) ? `the agent of ${site} ${TOO_OLD}: ${TOO_OLD_REMEDY}` : null;
 }
 
+const occupiedMessage = (stored: StoredOperations, slot: "running" | "scheduled"): string =>
+  `another operation is ${slot}: ${stored[slot]?.summary ?? "one started by a newer release"}; ${slot === "running" ? "wait for it" : "remove it with 'outlast switchover --cancel'"}`;
+
 export function startOperationRequests(options: OperationRequestsOptions) {
   const { plan, configuration, decisions, store, clock, log, signal } = options;
   const sites = plan.members.map(({ name }) => name);
 
   function unsupportedReason(request: OperationRequest): string | null {
+    if (request.kind === "apply") return null;
     const namedSite =
       request.kind === "scheduled-switchover" ? request.to : "site" in request ? request.site : undefined;
     if (namedSite !== undefined && !sites.includes(namedSite)) return `${namedSite} is not a site with data`;
@@ -146,7 +158,54 @@ export function startOperationRequests(options: OperationRequestsOptions) {
         };
   }
 
-  return async function begin(
+  /** Returns the operation that is already applying these settings, or else the rollout that would. */
+  async function rolloutFor(settings: PlanSettings, stored: StoredOperations) {
+    const { planFollower } = options;
+    const { running } = stored;
+    if (planFollower === null) return { refused: NO_APPLY_MESSAGE };
+    if (
+      running?.request.kind === "apply" &&
+      canonicalJson(running.request.settings) === canonicalJson(settings)
+    )
+      return { running };
+    return stored.revisions.running === 0
+      ? await proposeRollout({ ...options, planFollower }, settings, stored)
+      : { refused: occupiedMessage(stored, "running") };
+  }
+
+  async function previewRollout(settings: PlanSettings): Promise<NonNullable<PlanPreview["rollout"]>> {
+    const stored = await store.read(signal);
+    if (stored === null) return { refused: STORE_UNAVAILABLE_MESSAGE };
+    const planned = await rolloutFor(settings, stored);
+    if ("refused" in planned) return planned;
+    const isUnfinished = stored.plan?.rollout != null;
+    return "running" in planned
+      ? { running: operationResponseOf(planned.running) }
+      : { revision: planned.rollout.revision - 1, effects: [...planned.effects], isUnfinished };
+  }
+
+  async function stepsFor(
+    request: OperationRequest,
+    primary: string,
+    cluster: ClusterState,
+    stored: StoredOperations,
+  ) {
+    if (request.kind === "apply") {
+      const planned = await rolloutFor(request.settings, stored);
+      if (!("rollout" in planned)) return planned;
+      const { rollout, steps } = planned;
+      return rollout.revision === request.revision + 1
+        ? { rollout, steps }
+        : { refused: "another plan has been applied since the difference was shown" };
+    }
+    const steps = operationSteps(request, primary, sites);
+    const refused =
+      steps.map(({ site }) => participationRefusal(site, cluster)).find((reason) => reason !== null) ??
+      scheduleRefusal(request, cluster);
+    return refused === null ? { steps } : { refused };
+  }
+
+  async function begin(
     { request, by, reason }: OperationRequestBody,
     certifiedName: string | null,
   ): Promise<OperationResponse | NotAccepted> {
@@ -157,16 +216,11 @@ export function startOperationRequests(options: OperationRequestsOptions) {
     if (stored === null) return { refused: STORE_UNAVAILABLE_MESSAGE };
     const { primary } = cluster;
     if (primary === null) return { refused: "no site is the primary now; see 'outlast status'" };
-    const steps = operationSteps(request, primary, sites);
+    const planned = await stepsFor(request, primary, cluster, stored);
+    if ("refused" in planned) return planned;
+    if ("running" in planned) return operationResponseOf(planned.running);
     const slot = request.kind === "scheduled-switchover" ? "scheduled" : "running";
-    const occupiedMessage = `another operation is ${slot}: ${stored[slot]?.summary ?? "one started by a newer release"}`;
-    const refusal =
-      steps.map(({ site }) => participationRefusal(site, cluster)).find((reason) => reason !== null) ??
-      scheduleRefusal(request, cluster) ??
-      (stored.revisions[slot] === 0
-        ? null
-        : `${occupiedMessage}; ${slot === "running" ? "wait for it" : "remove it with 'outlast switchover --cancel'"}`);
-    if (refusal !== null) return { refused: refusal };
+    if (stored.revisions[slot] !== 0) return { refused: occupiedMessage(stored, slot) };
     const operation: RoutineOperation = {
       id: currentHost().newId().slice(0, 12),
       request,
@@ -177,7 +231,7 @@ export function startOperationRequests(options: OperationRequestsOptions) {
       reason: reason ?? null,
       askedAt: clock.wall(),
       changedAt: clock.wall(),
-      steps,
+      ...planned,
       results: [],
       ended: null,
       endedBecause: null,
@@ -191,5 +245,7 @@ export function startOperationRequests(options: OperationRequestsOptions) {
       };
     log.info(`${operation.summary}: requested by ${by}`);
     return operationResponseOf(operation);
-  };
+  }
+
+  return { begin, previewRollout };
 }

@@ -54,7 +54,7 @@ const SWITCHOVER_TRIES = 3;
 const NOTHING_TO_REPORT: OperationStepResult = { what: null };
 
 /** Polls until there is no obstacle. Returns the last one if the time runs out. */
-const waitUntilClear = (
+export const waitUntilClear = (
   { clock, signal }: OperationStepsOptions,
   timeoutMs: number,
   obstacle: () => Promise<string | null>,
@@ -329,7 +329,8 @@ const verify: Perform = async (options, operation) => {
   return refusal === null ? NOTHING_TO_REPORT : { refused: refusal };
 };
 
-export const OPERATION_PERFORMERS: Readonly<Record<OperationStep["kind"], Perform>> = {
+/** plan-steps.ts has the other steps. */
+export const OPERATION_PERFORMERS = {
   check,
   restart,
   switchover,
@@ -359,4 +360,4 @@ export const OPERATION_PERFORMERS: Readonly<Record<OperationStep["kind"], Perfor
     const refusal = await waitUntilClear(options, REJOIN_MS, options.settings.apply);
     return refusal === null ? { what: `applied${await pendingNote(options)}` } : { refused: refusal };
   },
-};
+} as const satisfies Partial<Record<OperationStep["kind"], Perform>>;

@@ -3,6 +3,8 @@
 //   operations/running     the one operation that runs
 //   operations/scheduled   the one scheduled switchover
 //   operations/settings    what `outlast config` has set and unset
+//   operations/plan        the settings that `outlast apply` has stored, and their rollout
+//   operations/barred/…    one key for each site whose swaps must fail
 //   operations/ended/ID    the last operations, for `outlast history`
 import * as z from "zod";
 import { operationSchema } from "../../../core/api/operations.ts";
@@ -11,10 +13,18 @@ import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import type { StoreClient, SwapOutcome } from "../store/client.ts";
 import { openRecordStore } from "../steps/record-store.ts";
+import {
+  rolloutSchema,
+  type SiteIdentity,
+  type StoredPlan,
+  storedPlanSchema,
+} from "../../../core/api/applied-plan.ts";
 
 const PREFIX = "operations/";
 const ENDED = `${PREFIX}ended/`;
-const SLOTS = ["running", "scheduled", "settings"] as const;
+const SLOTS = ["running", "scheduled", "settings", "plan"] as const;
+export const BARRED_PREFIX = `${PREFIX}barred/`;
+export const barredKey = ({ name, address }: SiteIdentity): string => `${BARRED_PREFIX}${name}@${address}`;
 const PENDING_KEYS = [`${PREFIX}running`, `${PREFIX}scheduled`];
 /** A swap is also refused if the agent does not know its author's cell revision yet. The refusal supplies it. */
 const SWAP_TRIES = 2;
@@ -29,6 +39,7 @@ const storedOperationSchema = z.object({
   reason: z.string().nullable(),
   askedAt: z.string(),
   changedAt: z.string(),
+  rollout: rolloutSchema.optional(),
   steps: z.array(z.object({ kind: z.enum(OPERATION_STEP_KINDS), site: z.string() })),
   results: z.array(
     z.object({
@@ -54,6 +65,7 @@ export interface StoredOperations {
   readonly running: RoutineOperation | null;
   readonly scheduled: RoutineOperation | null;
   readonly settings: SharedSettings;
+  readonly plan: StoredPlan | null;
   /** 0 means that the key is absent. */
   readonly revisions: Readonly<Record<(typeof SLOTS)[number], number>>;
 }
@@ -63,6 +75,7 @@ export interface OperationsChange {
   readonly running?: RoutineOperation;
   readonly scheduled?: RoutineOperation | null;
   readonly settings?: SharedSettings;
+  readonly plan?: StoredPlan;
 }
 
 export interface OperationStore {
@@ -95,6 +108,16 @@ export function cancelIfPending(
   };
 }
 
+function planWrites(before: StoredPlan | null, after: StoredPlan) {
+  const barred = after.barred.map(barredKey);
+  const admitted = (before?.barred ?? []).map(barredKey).filter((key) => !barred.includes(key));
+  return [
+    { key: `${PREFIX}plan`, value: JSON.stringify(after) },
+    ...barred.map((key) => ({ key, value: "{}" })),
+    ...admitted.map((key) => ({ key, value: null })),
+  ];
+}
+
 export function startOperationStore(
   storeClient: Pick<StoreClient, "readKeys" | "swap" | "excessRoundTripMs">,
   author: string,
@@ -113,17 +136,19 @@ export function startOperationStore(
     async read(signal) {
       const slotEntries = await records.read(signal, { keys: SLOTS.map((slot) => PREFIX + slot) });
       if (slotEntries === null) return null;
-      const [running, scheduled, settings] = SLOTS.map((slot) =>
+      const [running, scheduled, settings, plan] = SLOTS.map((slot) =>
         slotEntries.find(({ key }) => key === PREFIX + slot),
       );
       return {
         running: parse(storedOperationSchema, running?.value),
         scheduled: parse(storedOperationSchema, scheduled?.value),
         settings: parse(sharedSettingsSchema, settings?.value) ?? {},
+        plan: parse(storedPlanSchema, plan?.value),
         revisions: {
           running: running?.revision ?? 0,
           scheduled: scheduled?.revision ?? 0,
           settings: settings?.revision ?? 0,
+          plan: plan?.revision ?? 0,
         },
       };
     },
@@ -133,6 +158,7 @@ export function startOperationStore(
       const write: { key: string; value: string | null }[] = [];
       if (change.settings !== undefined)
         write.push({ key: `${PREFIX}settings`, value: JSON.stringify(change.settings) });
+      if (change.plan !== undefined) write.push(...planWrites(expected.plan, change.plan));
       for (const slot of ["running", "scheduled"] as const) {
         const operation = change[slot];
         if (operation === undefined) continue;

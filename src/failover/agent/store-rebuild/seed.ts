@@ -5,7 +5,7 @@ import type { LeaseTimings, SynchronousSet } from "../../../core/failover/epoch-
 import { newLease } from "../../../core/failover/lease-timings.ts";
 import type { StateWrites } from "../../state-machine/cluster-view.ts";
 import { LOG_POSITIONS_KEY } from "../lease/log-publisher.ts";
-import { cancelIfPending } from "../operations/store.ts";
+import { BARRED_PREFIX, cancelIfPending } from "../operations/store.ts";
 import {
   ENDED_WORKFLOWS_PREFIX,
   parseClusterView,
@@ -135,6 +135,8 @@ export function seedEntriesFrom(
   const keptEntries = copiedEntries
     // Cells belong to the old store, and the primary's log position is known only up to the last contact.
     .filter(({ key }) => !key.startsWith("cells/") && key !== LOG_POSITIONS_KEY && key !== GENERATION_KEY)
+    // The copy may be older than the admission of the site that has survived.
+    .filter(({ key }) => !key.startsWith(BARRED_PREFIX))
     .map(rewriteEntry);
   return [...keptEntries, { key: GENERATION_KEY, value: JSON.stringify(rebuild) }];
 }

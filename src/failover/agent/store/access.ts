@@ -7,7 +7,12 @@ import { forcedRecoveryKey } from "../store-rebuild/generations.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { FailoverAgentOptions, FailoverPlan } from "../loop/options.ts";
 import { startStoreClient, type StoreClient } from "./client.ts";
-import { startStoreMember, type StoreMember, storeDirectory } from "./local-member.ts";
+import {
+  startStoreMember,
+  type StoreMember,
+  type StoreMemberOptions,
+  storeDirectory,
+} from "./local-member.ts";
 import {
   abandonStore,
   readForcedRecovery,
@@ -15,6 +20,7 @@ import {
   type StoreReplacement,
 } from "../store-rebuild/replacement.ts";
 import { planDelay } from "../../../core/failover/link-timings.ts";
+import { barredKey } from "../operations/store.ts";
 
 export interface StoreAccessOptions
   extends Pick<FailoverPlan, "self" | "voters">,
@@ -32,6 +38,7 @@ export interface StoreAccessOptions
   readonly plan: Plan;
   readonly authors: readonly string[];
   readonly retryMs: number;
+  readonly inherited?: StoreMemberOptions["inherited"];
   /** With two sites, the one that bootstraps the first store and has its only vote. Otherwise null. */
   readonly soleVoter: string | null;
   /** null with more than two sites. */
@@ -83,7 +90,7 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
       // to an older store, and its swaps fail in one that a later forced recovery has created.
       mayUse: (memberIndex) => memberIndex === 0 || peerStores.mayUse(peers[memberIndex - 1]?.name ?? ""),
       ...(soleVoter === null
-        ? { forbiddenKey: forcedRecoveryKey(peerStores.own().generation + 1) }
+        ? { forbiddenKeys: [forcedRecoveryKey(peerStores.own().generation + 1), barredKey(self)] }
         : { isSingleVoter: true }),
       clock,
     }),

@@ -24,7 +24,7 @@ test("a retry goes to no member of another store, whose revisions would make eve
 });
 
 test("swaps fail in a store that has the forbidden key", async () => {
-  const client = clientOf([createMemoryStore().open()], { forbiddenKey: "newer" });
+  const client = clientOf([createMemoryStore().open()], { forbiddenKeys: ["newer"] });
   assert.equal((await client.swap("a", "1", writing("newer"), signal)).kind, "swapped");
   assert.equal((await client.swap("a", "2", writing("key"), signal)).kind, "refused");
 });

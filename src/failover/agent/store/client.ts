@@ -19,8 +19,8 @@ export interface StoreClientOptions extends LinkDelay {
   readonly memberClients: readonly ConsensusStore[];
   /** Whether the member with this index may be used now. The default is all of them, and the first always must be. */
   readonly mayUse?: (memberIndex: number) => boolean;
-  /** Every swap fails in a store that has this key. */
-  readonly forbiddenKey?: string;
+  /** Every swap fails in a store that has one of these keys. */
+  readonly forbiddenKeys?: readonly string[];
   /** This agent's swap authors, each with its own cell. */
   readonly authors: readonly string[];
   /** The next member is tried after this long without a response. */
@@ -73,9 +73,9 @@ export interface StoreClient extends AsyncDisposable, LinkDelay {
 }
 
 export function startStoreClient(options: StoreClientOptions): StoreClient {
-  const { authors, retryMs, isSingleVoter = false, forbiddenKey, clock } = options;
+  const { authors, retryMs, isSingleVoter = false, forbiddenKeys = [], clock } = options;
   const usableClients = () => options.memberClients.filter((_, index) => options.mayUse?.(index) !== false);
-  const guard = forbiddenKey === undefined ? [] : [{ key: forbiddenKey, revision: 0 }];
+  const guard = forbiddenKeys.map((key) => ({ key, revision: 0 }));
   const swapMaxMs = linkTimeoutMs(SWAP_MAX_MS, "storeWrite", options);
   const cellRevisions = new Map<string, number>();
   const recordCell = (author: string, cell: Pick<AuthorCell, "revision"> | null) =>

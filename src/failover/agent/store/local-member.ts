@@ -19,6 +19,7 @@ import type { SecuringOptions } from "../securing.ts";
 import { newProblemBoard } from "../readiness/problem-board.ts";
 import { storeContactTracker } from "../../status/store-contact.ts";
 import { currentHost } from "../../host.ts";
+import type { SiteIdentity } from "../../../core/api/applied-plan.ts";
 
 export interface StoreMemberOptions {
   readonly plan: Plan;
@@ -32,6 +33,7 @@ export interface StoreMemberOptions {
   readonly startsAlone?: boolean;
   readonly confirmedPeers?: ConsensusMemberOptions["confirmedPeers"];
   readonly dataDirectory: string;
+  readonly inherited?: ConsensusMemberOptions["inherited"];
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -43,6 +45,8 @@ export interface StoreMember extends ConsensusMember {
   voteAlone(signal: AbortSignal): Promise<Outcome<boolean>>;
   /** Takes one step towards promoting a learner. Returns true if none is waiting or expected. */
   admitLearner(signal: AbortSignal): Promise<boolean>;
+  /** Removes another site's member. Idempotent. */
+  removeMember(site: SiteIdentity, signal: AbortSignal): Promise<Outcome>;
   /** Reclaims space in the store until the signal aborts. It does not defragment during a failover or workflow. */
   reclaimSpace(view: () => ClusterView | null, signal: AbortSignal): Promise<void>;
 }
@@ -91,6 +95,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
     installed,
     spec,
     dataDirectory,
+    inherited: options.inherited,
     startsAlone: options.startsAlone === true,
     ...(options.bootstrapSite === undefined ? {} : { bootstrapSite: options.bootstrapSite }),
     ...(options.confirmedPeers === undefined ? {} : { confirmedPeers: options.confirmedPeers }),
@@ -118,6 +123,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
     moveLeader: (to, signal) => leadership.moveLeader(spec, to, signal),
     voteAlone: (signal) => leadership.stepTowardsSoleVoter(spec, signal),
     admitLearner: (signal) => leadership.admitLearner(spec, signal),
+    removeMember: (removed, signal) => leadership.removeMember(spec, removed, signal),
     reclaimSpace: (view, signal) =>
       reclaimSpace({
         location: spec,

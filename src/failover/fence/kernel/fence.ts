@@ -1,6 +1,7 @@
 // Implements the kernel fence with nftables rules, policy routing, and datagrams that the rules turn into a lease.
 // Changes are serialised, and each is one transaction. The installed fence needs no process: without tickets and
 // confirmations, it closes.
+import { isDeepStrictEqual } from "node:util";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, OutlastError, type Outcome, type Failure } from "../../../core/outcome.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
@@ -22,7 +23,14 @@ import {
   installFenceRouting,
   recordFenceSysctls,
 } from "./install-routing.ts";
-import { fenceChangeRules, fencedPorts, fenceTable, readRefreshRules, fenceProbeRules } from "./rules.ts";
+import {
+  fenceChangeRules,
+  fencedPorts,
+  fenceRetimingRules,
+  fenceTable,
+  readRefreshRules,
+  fenceProbeRules,
+} from "./rules.ts";
 import { newRefusalReader } from "./refusals.ts";
 import { testFence } from "./self-test.ts";
 import type { FenceSpec, FenceState } from "./spec.ts";
@@ -48,7 +56,8 @@ const BASELINE_DELAY_MS = 1_000;
  * FENCE_ROUTING_TAKEN, the engine is unreachable.
  */
 export async function startKernelFence(options: KernelFenceOptions): Promise<Fence> {
-  const { spec, tools, clock, log, sabotage = (commands) => commands } = options;
+  const { tools, clock, log, sabotage = (commands) => commands } = options;
+  let { spec } = options;
   const table = fenceTable(spec);
   let state: FenceState = { epoch: null, readerGeneration: null };
   await using stack = new AsyncDisposableStack();
@@ -195,6 +204,24 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
       );
     },
     close: (signal) => change({ epoch: null }, signal),
+    setPeers: (peers) =>
+      oneAtATime(async () => {
+        const next = { ...spec, addresses: spec.addresses.map((each) => ({ ...each, peers })) };
+        if (isDeepStrictEqual(next, spec)) return done(undefined);
+        await installFenceRules(tools, next, state, { sabotage, signal: undefined, clearing: "flush" });
+        spec = next;
+        refreshBaseline();
+        return done(undefined);
+      }),
+    setTimings: (timings) =>
+      oneAtATime(async () => {
+        const next = { ...spec, timings };
+        if (isDeepStrictEqual(next, spec)) return done(undefined);
+        await transact(fenceRetimingRules(spec, next, state));
+        spec = next;
+        refreshBaseline();
+        return done(undefined);
+      }),
     allowReads: (generation, ttlMs, signal) => {
       readsMark(generation);
       return oneAtATime(async () => {

@@ -14,10 +14,14 @@ export async function installFenceRules(
   tools: Pick<NetworkTools, "nft">,
   spec: FenceSpec,
   state: FenceState,
-  options: { readonly sabotage: (commands: string) => string; readonly signal: AbortSignal | undefined },
+  options: {
+    readonly sabotage: (commands: string) => string;
+    readonly signal: AbortSignal | undefined;
+    readonly clearing?: "flush";
+  },
 ): Promise<void> {
   const apply = (variant: FenceSpec) =>
-    applyNftScript(tools, options.sabotage(fenceRules(variant, state)), options.signal);
+    applyNftScript(tools, options.sabotage(fenceRules(variant, state, options.clearing)), options.signal);
   try {
     await apply(spec);
   } catch (error) {

@@ -77,8 +77,15 @@ const inDatagram = (value: number): string => {
 export const chainBlock = (name: string, lines: readonly string[]): string =>
   `  chain ${name} {\n${lines.map((line) => `    ${line}\n`).join("")}  }\n`;
 
-/** Replaces the whole table in one transaction. The fence is closed until an epoch is confirmed. */
-export function fenceRules(spec: FenceSpec, state: FenceState): string {
+/**
+ * Replaces the whole table in one transaction. The fence is closed until an epoch is confirmed. With "flush", the sets keep
+ * their elements, so an open fence stays open.
+ */
+export function fenceRules(
+  spec: FenceSpec,
+  state: FenceState,
+  clearing: "delete" | "flush" = "delete",
+): string {
   const table = fenceTable(spec);
   const { ports, users } = spec;
   const controlMatch = `ip daddr ${DATAGRAM_ADDRESS} udp dport { ${nftPort(ports.ticket)}, ${nftPort(ports.confirm)} }`;
@@ -106,7 +113,7 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
           ],
     );
   return [
-    `table inet ${table}\ndelete table inet ${table}\ntable inet ${table} {\n`,
+    `table inet ${table}\n${clearing} table inet ${table}\ntable inet ${table} {\n`,
     `  comment "outlast: fence of ${table}"\n`,
     // With `type` in place of `typeof`, nftables 1.1.3 creates sets on which 1.0.6 crashes, as on the node of a pod.
     "  set ticket { typeof meta mark; flags timeout,dynamic; size 4096; }\n",
@@ -324,6 +331,18 @@ export function fenceChangeRules(spec: FenceSpec, before: FenceState, after: Fen
     ...(before.readerGeneration === after.readerGeneration && after.readerGeneration !== null
       ? []
       : flush("readers", "readers_held")),
+  ];
+}
+
+/** Returns the commands of one transaction that changes the timings. What was held stays held. */
+export function fenceRetimingRules(before: FenceSpec, after: FenceSpec, state: FenceState): string[] {
+  const isSameLease =
+    before.timings.ticketMs === after.timings.ticketMs && before.timings.fenceMs === after.timings.fenceMs;
+  const table = fenceTable(after);
+  return [
+    `flush chain inet ${table} refresh`,
+    ...refreshRules(after, state).map((rule) => `add rule inet ${table} refresh ${rule}`),
+    ...(isSameLease ? [] : ["ticket", "lease"].map((set) => `flush set inet ${table} ${set}`)),
   ];
 }
 

@@ -20,8 +20,9 @@ import {
   promotionRefusal,
 } from "../workflows/switchover-target.ts";
 
-const stepsFor = (request: OperationRequest) => operationSteps(request, "a", ["a", "b", "c"]);
-const listed = (request: OperationRequest) =>
+type Request = Exclude<OperationRequest, { kind: "apply" }>;
+const stepsFor = (request: Request) => operationSteps(request, "a", ["a", "b", "c"]);
+const listed = (request: Request) =>
   stepsFor(request)
     .map(({ kind, site }) => `${kind} ${site}`)
     .join(", ");

@@ -6,7 +6,9 @@
 //   config       check at each site ─► commit to the store ─► confirm at each site
 //   credentials  check at each site ─► rotate the password in the store ─► login from each site
 //   switchover   waits for its time ─► switchover
+//   apply        plan-rollout.ts
 import type { SettingChanges } from "../../../core/failover/setting-changes.ts";
+import type { PlanSettings, Rollout } from "../../../core/api/applied-plan.ts";
 
 export type OperationRequest =
   | {
@@ -20,6 +22,8 @@ export type OperationRequest =
   | { readonly kind: "reload"; readonly site?: string | undefined }
   | { readonly kind: "config"; readonly changes: SettingChanges }
   | { readonly kind: "rotate-credentials" }
+  /** `revision` is the one that the requester has compared the settings with. */
+  | { readonly kind: "apply"; readonly settings: PlanSettings; readonly revision: number }
   | { readonly kind: "scheduled-switchover"; readonly at: string; readonly to?: string | undefined };
 
 export const OPERATION_STEP_KINDS = [
@@ -32,6 +36,14 @@ export const OPERATION_STEP_KINDS = [
   "confirm",
   "rotate",
   "login",
+  "validate",
+  "handover",
+  "withdraw",
+  "evict",
+  "adopt",
+  "admit",
+  "join",
+  "finish",
 ] as const;
 
 export interface OperationStep {
@@ -65,6 +77,8 @@ export interface RoutineOperation {
   /** RFC 3339. */
   readonly askedAt: string;
   readonly changedAt: string;
+  /** Present if the request is to apply a plan. */
+  readonly rollout?: Rollout | undefined;
   readonly steps: readonly OperationStep[];
   /** results[i] belongs to steps[i]; the current step is steps[results.length]. */
   readonly results: readonly OperationStepResult[];
@@ -74,7 +88,7 @@ export interface RoutineOperation {
 
 /** `sites` lists all data sites. */
 export function operationSteps(
-  request: OperationRequest,
+  request: Exclude<OperationRequest, { kind: "apply" }>,
   primary: string,
   dataSites: readonly string[],
 ): OperationStep[] {
@@ -116,8 +130,14 @@ export function withStepResult(operation: RoutineOperation, result: OperationSte
   return { ...operation, results, ended: results.length >= operation.steps.length ? "done" : null };
 }
 
-export function isPastChecks({ steps, results }: RoutineOperation): boolean {
+const isCommitted = ({ steps, results }: RoutineOperation): boolean =>
+  steps.slice(0, results.length).some(({ kind }) => kind === "commit");
+
+export function isPastChecks(operation: RoutineOperation): boolean {
+  const { steps, results, request } = operation;
   const kind = steps[results.length]?.kind;
+  // A withdrawal ends with its operation. A handover reports something only if it has moved the primary.
+  if (request.kind === "apply") return kind === "handover" || results.some(({ what }) => what !== null);
   return kind !== "check" && kind !== "commit";
 }
 
@@ -125,8 +145,7 @@ export function isPastChecks({ steps, results }: RoutineOperation): boolean {
 export function withOperationFailure(operation: RoutineOperation, cause: string): RoutineOperation {
   const changeNote = !isPastChecks(operation)
     ? "; nothing was changed"
-    : operation.steps.some(({ kind }) => kind === "commit") ||
-        operationStepResult(operation, "rotate", operation.primary) !== undefined
+    : isCommitted(operation) || operationStepResult(operation, "rotate", operation.primary) !== undefined
       ? "; the change is stored, and every site applies it as soon as it can"
       : "";
   return { ...operation, ended: "refused", endedBecause: cause + changeNote };

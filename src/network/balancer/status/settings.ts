@@ -1,4 +1,4 @@
-// Detects a balancer that runs another version of the plan. A balancer reads its plan only when it starts. Pure.
+// Detects a balancer that runs another version of the plan. Pure.
 import { createHash } from "node:crypto";
 import type { Problem } from "../../../core/problem.ts";
 import type { BalancerStatus } from "../../../core/api/balancer.ts";

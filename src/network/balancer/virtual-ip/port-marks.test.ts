@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Plan } from "../../../core/plan/plan.ts";
 import { exampleBalancerPlan } from "../plan-example.ts";
 import { conntrackMark } from "./ruleset.ts";
-import { lastMarkGeneration, newPortMarks, nextPortMarks } from "./port-marks.ts";
+import { lastMarkGeneration, newPortMarks, nextPortMarks, withPlanSites } from "./port-marks.ts";
 
 const example = exampleBalancerPlan();
 const readers = { port: 5434, maximumLagMs: 10_000, otherwise: "primary" } as const;
@@ -56,4 +56,16 @@ test("after a restart, readers' connections are recognised as such", () => {
     {},
     "a plan without readers",
   );
+});
+
+test("a connection keeps its mark and its site when an earlier site leaves the plan", () => {
+  const toFrankfurt = { serial: 1, weights: { frankfurt: 1 }, usable: ["frankfurt"] };
+  const before = nextPortMarks(newPortMarks(plan, 0, []), toFrankfurt, "t", plan);
+  const smaller = { ...plan, sites: plan.sites.slice(1) };
+  const after = nextPortMarks(withPlanSites(before.marks, smaller), toFrankfurt, "t", smaller);
+  assert.deepEqual([after.killed, after.table.targets], [[], before.table.targets]);
+  const toLondon = { serial: 2, weights: { london: 1 }, usable: ["frankfurt", "london"] };
+  assert.deepEqual(nextPortMarks(after.marks, toLondon, "t", smaller).table.shares, [
+    { mark: conntrackMark(2, 2), weight: 1 },
+  ]);
 });

@@ -38,6 +38,17 @@ export function newPortMarks(
   };
 }
 
+/** Numbers the sites of another plan. Every connection keeps its mark, and no later mark equals an earlier one. */
+export function withPlanSites(previous: PortMarks, plan: RoutingPlan): PortMarks {
+  const next = newPortMarks(plan, lastMarkGeneration(previous), []);
+  const carried = (side: keyof PortMarks): ConntrackMarks => ({
+    ...next[side],
+    liveMarks: previous[side].liveMarks,
+    dead: previous[side].dead,
+  });
+  return { writers: carried("writers"), readers: carried("readers") };
+}
+
 export interface PortMarksUpdate {
   readonly marks: PortMarks;
   readonly table: VipTable;

@@ -42,7 +42,13 @@ import {
   VIP_MARK_MASK,
   vipTableScript,
 } from "./ruleset.ts";
-import { lastMarkGeneration, newPortMarks, nextPortMarks, buildVipTable } from "./port-marks.ts";
+import {
+  lastMarkGeneration,
+  newPortMarks,
+  nextPortMarks,
+  buildVipTable,
+  withPlanSites,
+} from "./port-marks.ts";
 import type { Failure } from "../../../core/outcome.ts";
 
 /** The monitor also reports our own changes, so the check waits until the connections have been reset. */
@@ -52,6 +58,8 @@ const RETRY_MS = 500;
 export interface VirtualIp extends DataPlane {
   /** The last generation that was used. */
   generation(): number;
+  /** Changes the sites from the next route on. The address and the ports must stay the same. */
+  setPlan(plan: RoutingPlan): void;
 }
 
 export interface VirtualIpOptions {
@@ -72,7 +80,9 @@ export interface VirtualIpOptions {
 }
 
 export async function startVirtualIp(options: VirtualIpOptions): Promise<VirtualIp> {
-  const { plan, region, sourceAddress, tools, log, clock = systemClock } = options;
+  const { region, sourceAddress, tools, log, clock = systemClock } = options;
+  let { plan } = options;
+  let nextPlan = plan;
   const source = sourceAddress === undefined ? {} : { sourceAddress };
   const { virtualAddress } = plan.balancer;
   const table = nftOwnedName(region);
@@ -121,6 +131,7 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
 
   const applyPaths = async (desired: DesiredPaths) => {
     const startedAtMs = clock.nowMs();
+    if (nextPlan !== plan) [plan, portMarks] = [nextPlan, withPlanSites(portMarks, nextPlan)];
     const next = nextPortMarks(portMarks, desired, table, plan);
     const desiredTable = { ...next.table, ...source };
     lastListing = null;
@@ -233,6 +244,7 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
   const owned = stack.move();
   return {
     apply: queue.put,
+    setPlan: (changed) => void (nextPlan = changed),
     generation: () => lastMarkGeneration(portMarks),
     state: () => ({
       plane: "kernel",

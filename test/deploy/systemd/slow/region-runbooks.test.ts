@@ -52,21 +52,14 @@ const untilPrinted = (page: ManualPageSession, site: string, command: string, ex
 
 async function enforceRegions(page: ManualPageSession): Promise<void> {
   const text = readGuide("install");
-  const commands = text.match(/(?<=^ {3})(?:outlast (?!status)|systemctl ).*/gm) ?? assert.fail();
-  const update = (site: string) => page.type(site, commands.join(" && ").replace("orly", site));
+  const apply = /(?<=`)outlast apply -f ledger[^`]+/.exec(text)?.[0] ?? assert.fail();
   await page.each(
     writeCommand("ledger.yaml", planWith("acknowledgeFrom: other-regions, whenReplicaLost: continue")),
   );
-  for (const site of ["london", "orly"]) {
-    const agentPid = "systemctl show --value --property MainPID outlast-agent";
-    const earlier = (await page.type(site, agentPid)).trim();
-    await update(site);
-    await untilPrinted(page, site, agentPid, new RegExp(`^(?!(?:0|${earlier})\n)`));
-    await untilPrinted(page, site, STATUS, new RegExp(`^ *${site}: standby`, "m"));
-  }
   assert.match(await page.try("paris", `${STATUS}; echo $?`), /acknowledgeFrom.*\n1\n/s);
-  await page.type("paris", /(?<=`)outlast switchover -f [^`]+/.exec(text)?.[0] ?? assert.fail());
-  await update("paris");
+  await page.type("paris", `${apply} --yes`);
+  await page.type("paris", STATUS);
+  await page.type("paris", "outlast switchover -f ledger.yaml --to orly");
   await page.type("paris", STATUS);
   const synchronous = psql("SELECT application_name FROM pg_stat_replication WHERE sync_state <> 'async'");
   assert.equal(await page.type("orly", synchronous), "london\n");

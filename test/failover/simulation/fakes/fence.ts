@@ -43,7 +43,8 @@ export function newKernelFence(
     openUntilMs = Math.min(openUntilMs, time.nowMs());
   }
 
-  function install({ clock }: SimulatedProcess, { ticketMs, fenceMs }: FenceTimings): Fence {
+  function install({ clock }: SimulatedProcess, timings: FenceTimings): Fence {
+    let { ticketMs, fenceMs } = timings;
     reset(null);
     /** The agent may be paused or killed before its request reaches the kernel. */
     const inKernel = (action: () => Outcome | void) =>
@@ -61,6 +62,12 @@ export function newKernelFence(
           return onConfirmed(epoch);
         }),
       close: () => inKernel(() => reset(null)),
+      setPeers: succeed,
+      setTimings: (next) =>
+        inKernel(() => {
+          if (next.ticketMs !== ticketMs || next.fenceMs !== fenceMs) reset(epoch);
+          ({ ticketMs, fenceMs } = next);
+        }),
       async allowReads(_generation, ttlMs) {
         readsUntilMs = deadline(ttlMs);
         return OK;

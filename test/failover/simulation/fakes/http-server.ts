@@ -18,6 +18,7 @@ type Handler = (request: object, reply: object) => unknown;
 
 export function newHttpServer(process: SimulatedProcess, enter: <T>(action: () => T) => T) {
   const routes = new Map<string, Handler>();
+  let onRequest: Handler | null = null;
   let listeningPort = 0;
 
   const handle: HttpServer["handle"] = ({ path, body, headers, ip }, respond) => {
@@ -26,6 +27,7 @@ export function newHttpServer(process: SimulatedProcess, enter: <T>(action: () =
     const handler = routes.get(`${method} ${path}`) ?? routes.get(`${method} ${path.slice(0, idAt)}:id`);
     if (handler === undefined) return respond({ status: 404, text: "{}" });
     let status = 200;
+    let isAnswered = false;
     const reply = {
       raw: {
         closed: false,
@@ -36,11 +38,17 @@ export function newHttpServer(process: SimulatedProcess, enter: <T>(action: () =
         return reply;
       },
       header: () => reply,
-      send: (value: unknown) => respond({ status, text: JSON.stringify(value) }),
+      send(value: unknown) {
+        isAnswered = true;
+        respond({ status, text: JSON.stringify(value) });
+      },
     };
     const parsedBody: unknown = body === undefined ? undefined : JSON.parse(body);
     const request = { raw: {}, headers, ip, body: parsedBody, params: { id: path.slice(idAt) }, query: {} };
-    enter(async () => await handler(request, reply)).catch((cause: unknown) => {
+    enter(async () => {
+      void onRequest?.({ ...request, method, url: path }, reply); // The hook answers at once, or not at all.
+      if (!isAnswered) await handler(request, reply);
+    }).catch((cause: unknown) => {
       process.machine.world.trace(process.machine.name, `HTTP 500 for ${path}: ${String(cause)}`);
       reply.code(500).send({ message: String(cause) });
     });
@@ -54,8 +62,7 @@ export function newHttpServer(process: SimulatedProcess, enter: <T>(action: () =
   return {
     get: route("GET"),
     post: route("POST"),
-    // The only hook checks certificates, and the simulation has no TLS.
-    addHook: () => {},
+    addHook: (_name: "onRequest", hook: Handler) => void (onRequest = hook),
     async listen({ port }: { readonly port: number }) {
       listeningPort = port;
       const server: HttpServer = { process, handle };

@@ -57,7 +57,7 @@ async function stopAgent(agents: RigAgents, site: RigSiteName): Promise<void> {
   await until(`the agent at ${site} has exited`, WAIT_MS, async () => (await agents.status(site)) === null);
 }
 
-/** Follows docs/how-to/install.md#survive-the-loss-of-a-region. Failover is paused because a busy machine is slow to restart the primary's agent. */
+/** Changes the plan site by site, as `install` does. Failover is paused because a busy machine is slow to restart the primary's agent. */
 async function enforceRegions(agents: RigAgents, whenReplicaLost: "block" | "continue"): Promise<void> {
   const path = join(directory, "plan.yaml");
   const plan = await loadPlan(path);

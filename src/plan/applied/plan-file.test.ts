@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { checkPlan } from "../load.ts";
+import { localChangeRefusal, openPlanFile } from "./plan-file.ts";
+import { describeSettingsChange, planSettingsOf } from "./settings.ts";
+
+const PLAN = `apiVersion: outlast.dev/v1alpha1
+kind: RecoveryPlan
+metadata: { name: shop }
+spec:
+  sites:
+    - { name: paris, region: west, address: 192.0.2.1 }
+    - { name: frankfurt, region: central, address: 192.0.2.2 }
+    - { name: london, region: north, address: 192.0.2.3 }
+  links:
+    - { between: [paris, frankfurt], roundTrip: 10ms }
+    - { between: [paris, london], roundTrip: 10ms }
+    - { between: [frankfurt, london], roundTrip: 14ms }
+  workload: { engine: postgresql, databases: yours }
+  strategy: { kind: transaction-replication, mode: synchronous }
+  objectives: [{ survive: site, rto: 30s, rpo: 0s }]
+  backup: { repository: /mnt/backups }
+  balancer: { hostname: shop.example.test }
+`;
+const SLOWER = PLAN.replace("rto: 30s", "rto: 60s");
+const withManualTrigger = (text: string) =>
+  text.replace("mode: synchronous", "mode: synchronous, trigger: human");
+
+/** Returns a function that starts a service in one directory, with this installed plan. */
+function machine(context: TestContext) {
+  const directory = mkdtempSync(join(tmpdir(), "outlast-applied-"));
+  context.after(() => rmSync(directory, { recursive: true }));
+  let installed = PLAN;
+  const install = (text: string) => void (installed = text);
+  const start = () =>
+    openPlanFile({
+      directory,
+      readInstalled: async () => installed,
+      load: async (text) => ({
+        ...(await checkPlan("plan.yaml", text)),
+        watch: async () => new AsyncDisposableStack(),
+      }),
+    });
+  const running = async () => {
+    const { objectives, strategy } = (await start()).current().plan;
+    return [objectives[0]?.recoveryTimeMs, strategy.trigger];
+  };
+  return { install, start, running };
+}
+
+test("the difference names each changed key, and list items by their names", () => {
+  const target = withManualTrigger(SLOWER).replace(/.*name: london.*\n/, "");
+  assert.deepEqual(describeSettingsChange(planSettingsOf(PLAN), planSettingsOf(target)), [
+    "- spec.sites[london]: { name: london, region: north, address: 192.0.2.3 }",
+    "~ spec.objectives[site].rto: 30s → 60s",
+    "+ spec.strategy.trigger: human",
+  ]);
+});
+
+test("a change to a program, path or port needs an installation, and its value is not shown", () => {
+  assert.equal(localChangeRefusal(PLAN, SLOWER.replace(", databases: yours", "")), null);
+  for (const [text, key] of [
+    [`${PLAN}  hooks: { onRoleChange: { command: [/bin/secret] } }\n`, "spec.hooks"],
+    [PLAN.replace("/mnt/backups", "/mnt/secret"), "spec.backup.repository"],
+    [`${PLAN}  proof: { records: /mnt/secret }\n`, "spec.proof"],
+    [
+      PLAN.replace("shop.example.test", "shop.example.test, readers: { maximumLag: 20s }"),
+      "spec.balancer.readers",
+    ],
+  ] as const) {
+    const refusal = localChangeRefusal(PLAN, text) ?? "";
+    assert.ok(refusal.startsWith(`a change to ${key} needs 'outlast install'`), refusal);
+    assert.doesNotMatch(refusal, /\/secret/);
+  }
+  assert.match(localChangeRefusal(PLAN, PLAN.replace("name: shop", "name: bank")) ?? "", /workload bank/);
+});
+
+test("a site adopts neither other keys than the listed ones, nor an invalid plan", async (context) => {
+  const { start, running } = machine(context);
+  const file = await start();
+  for (const [extra, reason] of [
+    [{ hooks: { onRoleChange: { command: ["/bin/true"] } } }, /cannot change spec\.hooks/],
+    [{ objectives: [] }, /at least one objective/],
+  ] as const) {
+    const refusal = await file.adopt(
+      { revision: 1, settings: { ...planSettingsOf(SLOWER), ...extra } },
+      "adopt",
+    );
+    assert.match(refusal?.refused ?? "", reason);
+  }
+  assert.deepEqual([file.current().revision, await running()], [null, [30_000, "automatic"]]);
+});
+
+test("of an applied and an installed change, the later one wins for each key", async (context) => {
+  const { install, start, running } = machine(context);
+  await (await start()).adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "adopt");
+  assert.deepEqual(await running(), [60_000, "automatic"]);
+  install(withManualTrigger(PLAN));
+  assert.deepEqual(await running(), [60_000, "human"], "a stale file undoes nothing");
+  install(PLAN.replace("rto: 30s", "rto: 90s"));
+  assert.deepEqual(await running(), [90_000, "automatic"]);
+  await (await start()).keep(1);
+  await (await start()).adopt({ revision: 2, settings: planSettingsOf(SLOWER) }, "catch-up");
+  assert.deepEqual(await running(), [60_000, "automatic"]);
+});
+
+test("a site that catches up keeps what was installed while it was down", async (context) => {
+  const { install, start, running } = machine(context);
+  await (await start()).keep(0);
+  install(withManualTrigger(PLAN));
+  await (await start()).adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "catch-up");
+  assert.deepEqual(await running(), [60_000, "human"]);
+});
+
+test("a plan is refused if it would undo an installed change that is not in effect yet", async (context) => {
+  const { install, start } = machine(context);
+  const file = await start();
+  install(withManualTrigger(PLAN));
+  assert.match(JSON.stringify(await file.compare(SLOWER)), /spec\.strategy\.trigger was installed here/);
+  assert.ok("changes" in (await file.compare(withManualTrigger(SLOWER))));
+});
+
+test("a removed site does not start again", async (context) => {
+  const { start } = machine(context);
+  await (await start()).adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "leave");
+  await assert.rejects(start(), { exitCode: 4, message: /has removed this site from shop/ });
+});
