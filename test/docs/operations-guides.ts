@@ -89,11 +89,12 @@ export const NOT_RUN: readonly NotRun[] = [
     needs: "systemd",
     coveredBy: "test/deploy/systemd/slow/servers.test.ts",
     gap: "reads the journal of the balancer's unit instead of the agent's",
-    lines: [
-      "outlast install --site london -f ledger.yaml",
-      "systemctl reload outlast-agent",
-      "journalctl -u outlast-agent",
-    ],
+    lines: ["systemctl reload outlast-agent", "journalctl -u outlast-agent"],
+  },
+  {
+    needs: "a cluster that runs this plan",
+    coveredBy: "test/failover/slow/apply.test.ts",
+    lines: ["outlast apply -f ledger.yaml"],
   },
   {
     needs: "two sites",

@@ -111,7 +111,7 @@ test("a change that would cost the quorum or stop commits is refused", () => {
     [decide(planOf("abc", {}, withWitness), planOf("adc", {}, withWitness)), /commits would stop/],
     [decide(planOf("abc"), planOf("abc", {}, withWitness)), /between a witness and a data site/],
     [
-      decide(planOf("abc"), planOf("abc", { candidates: ["b", "c"] }), "", { streaming: [] }),
+      decide(planOf("abc"), planOf("abc", {}, { a: { promote: "never" } }), "", { streaming: [] }),
       /a cannot stay/,
     ],
   ] as const)

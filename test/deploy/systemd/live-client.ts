@@ -119,10 +119,10 @@ export async function admitsClients(host: string): Promise<boolean> {
   }
 }
 
-export function shopClient(host: string, ca?: string, port = 5432): pg.Client {
+function shopClient(host: string, ca?: string): pg.Client {
   const client = new pg.Client({
     host,
-    port,
+    port: 5432,
     user: "app",
     password: "app-password",
     database: "shop",

@@ -24,12 +24,12 @@ for (const [name, { seedCount }] of Object.entries(INCIDENTS))
 
 test("a seed gives the same trace every time, and another seed a different one", async () => {
   const traceOf = async (seed: number) => (await simulate(seed)).trace.join("\n");
-  const first = await traceOf(4);
+  const first = await traceOf(3);
   assert.match(first, / fault /);
-  assert.notEqual(await traceOf(3), first);
-  assert.equal(await traceOf(4), first);
+  assert.notEqual(await traceOf(4), first);
+  assert.equal(await traceOf(3), first);
   using _signals = usePlainAbortSignals();
-  assert.equal(await traceOf(4), first, "the abort signals of long runs must not change a trace");
+  assert.equal(await traceOf(3), first, "the abort signals of long runs must not change a trace");
 });
 
 test("the agent and its clients use no real timer, which would make a seed's trace vary", () => {

@@ -68,7 +68,7 @@ export interface RigSite {
   lose(): Promise<void>;
 }
 
-export async function startRigSite(site: RigSiteName): Promise<RigSite> {
+export async function startRigSite(site: RigSiteName | "client"): Promise<RigSite> {
   const own = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const child: ManagedProcess = await startProcess(
     ["ip", "netns", "exec", site, ...own, ...underInitProcess(["sh", "-c", STARTER])],

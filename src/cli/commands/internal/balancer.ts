@@ -72,8 +72,7 @@ async function runBalancer(options: Options): Promise<void> {
   const log = startLog("balancer", region === undefined ? target.name : `gateway/${region}`);
   const stateDirectory = options.state ?? null;
   const runtime = { clock: systemClock, log };
-  const followsAgents =
-    supportsApply(declaredPlan) && podAddresses === undefined;
+  const followsAgents = supportsApply(declaredPlan) && podAddresses === undefined;
   const planFile =
     followsAgents && stateDirectory !== null
       ? await openServicePlan(options.file, stateDirectory, runtime)

@@ -28,8 +28,7 @@ async function apply(options: Options): Promise<void> {
     throw planRefusedError(parsed.errors.map(({ path, message }) => `${path}: ${message}`).join("; "), file);
   const plan = await loadPlan(file);
   rejectUnknownSites(plan, { "--via": options.via });
-  if (!supportsApply(plan))
-    throw planRefusedError(NO_APPLY_MESSAGE, file);
+  if (!supportsApply(plan)) throw planRefusedError(NO_APPLY_MESSAGE, file);
   const { workload = plan.name } = (await readJoinToken(certificates, null)) ?? {};
   if (workload !== plan.name && plan.certificates !== "none")
     throw planRefusedError(

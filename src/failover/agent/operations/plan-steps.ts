@@ -1,30 +1,13 @@
-// Plans the rollout of a plan from the cluster's state, and performs its steps (src/failover/state-machine/operations/plan-rollout.ts).
-import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
-import type { AgentStatus } from "../../../core/api/agent.ts";
-import {
-  includesSite,
-  type PlanSettings,
-  type Rollout,
-  type SiteIdentity,
-} from "../../../core/api/applied-plan.ts";
-import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
-import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
-import { callAgent } from "../../client/call-agent.ts";
+// Performs the steps of a plan's rollout (src/failover/state-machine/operations/plan-rollout.ts).
+import { includesSite, type Rollout, type SiteIdentity } from "../../../core/api/applied-plan.ts";
 import type { RoutineOperation } from "../../state-machine/operations/operation.ts";
-import {
-  planChangeRefusal,
-  type PlannedRollout,
-  planRollout,
-  siteIdentities,
-} from "../../state-machine/operations/plan-rollout.ts";
-import { fetchPeerStatus } from "../loop/peer-status.ts";
+import { planChangeRefusal, siteIdentities } from "../../state-machine/operations/plan-rollout.ts";
+import { bestSwitchoverTarget } from "../../state-machine/workflows/switchover-target.ts";
 import type { PlanFollower } from "../plan/follower.ts";
 import { isSteadyState, type StoreMember } from "../store/local-member.ts";
-import { type ClusterStateOptions, readClusterState, servingPrimary } from "./cluster-state.ts";
+import { readClusterState, servingPrimary } from "./cluster-state.ts";
+import { firstOf, notInstalledReason, statusOf } from "./plan-proposal.ts";
 import { type OperationStepOutcome, type OperationStepsOptions, waitUntilClear } from "./steps.ts";
-import type { StoredOperations } from "./store.ts";
-import { bestSwitchoverTarget } from "../../state-machine/workflows/switchover-target.ts";
 
 export interface PlanStepsOptions extends OperationStepsOptions {
   readonly planFollower: PlanFollower;
@@ -42,60 +25,11 @@ const STEP_MS = 60_000;
 /** A switchover, or a clean shutdown. */
 const LONG_STEP_MS = 180_000;
 const SWITCHOVER_TRIES = 3;
-const PROBE_MS = 2_000;
 const NOTHING_TO_REPORT = { what: null };
 
-const statusOf = ({ plan, signal }: ClusterStateOptions, site: SiteIdentity) =>
-  fetchPeerStatus({ ...site, excessRoundTripMs: plan.timings.excessRoundTripMs }, signal);
 const resultOf = (obstacle: string | null, what: string | null): OperationStepOutcome =>
   obstacle === null ? { what } : { refused: obstacle };
-const firstOf = async (reasons: readonly Promise<string | null>[]) =>
-  (await Promise.all(reasons)).find((reason) => reason !== null) ?? null;
 const listOf = (sites: readonly SiteIdentity[]) => sites.map(({ name }) => name).join(", ");
-
-/** With TLS, the answer proves that the machine has a site's certificate, before any site admits its address. */
-async function notInstalledReason({ plan, signal }: ClusterStateOptions, { name, address }: SiteIdentity) {
-  const timeoutMs = linkTimeoutMs(PROBE_MS, "request", plan.timings);
-  const baseUrl = componentUrl(address, PORTS.agent);
-  const response = await callAgent(baseUrl, AGENT_ROUTES.live.path, signal, undefined, timeoutMs);
-  return (response?.body as { site?: unknown } | undefined)?.site === name
-    ? null
-    : `no agent of ${name} answers at ${address}: first run 'outlast install --site ${name}' there, with the new plan`;
-}
-
-const cannotApplyReason = ({ site, plan }: AgentStatus): string | null =>
-  plan === undefined ? `the agent of ${site} runs release 0.1.0: upgrade Outlast on every site first` : null;
-
-/** Changes nothing. */
-export async function proposeRollout(
-  options: ClusterStateOptions & { readonly planFollower: PlanFollower },
-  settings: PlanSettings,
-  stored: StoredOperations,
-): Promise<PlannedRollout | { readonly refused: string }> {
-  const { plan: current } = options.planFollower.running();
-  const target = await options.planFollower.file.resolve(settings);
-  if ("refused" in target) return target;
-  const [{ primary, standbys }, answers] = await Promise.all([
-    readClusterState(options),
-    Promise.all(siteIdentities(current).map((site) => statusOf(options, site))),
-  ]);
-  if (primary === null) return { refused: "no site is the primary now; see 'outlast status'" };
-  const statuses = answers.filter((status) => typeof status !== "string");
-  const outdated = statuses.map(cannotApplyReason).find((reason) => reason !== null);
-  if (outdated !== undefined) return { refused: outdated };
-  const planned = planRollout({
-    current,
-    target,
-    revision: 1 + Math.max(stored.plan?.revision ?? 0, ...statuses.map(({ plan }) => plan?.revision ?? 0)),
-    primary,
-    responding: statuses.map(({ site }) => site),
-    streaming: standbys.filter(({ lagBytes }) => lagBytes !== null).map(({ name }) => name),
-    unfinished: stored.plan?.rollout ?? null,
-  });
-  if ("refused" in planned) return planned;
-  const refused = await firstOf(planned.rollout.added.map((site) => notInstalledReason(options, site)));
-  return refused === null ? planned : { refused };
-}
 
 const validate: Perform = async (options, { request, rollout }) => {
   const { planFollower, member } = options;

@@ -23,7 +23,7 @@ import { currentHost } from "../../host.ts";
 import { NO_APPLY_MESSAGE, type PlanSettings } from "../../../core/api/applied-plan.ts";
 import { canonicalJson } from "../../../core/text/canonical-json.ts";
 import type { PlanFollower } from "../plan/follower.ts";
-import { proposeRollout } from "./plan-steps.ts";
+import { proposeRollout } from "./plan-proposal.ts";
 
 export interface OperationRequestsOptions extends ClusterStateOptions {
   readonly withoutStandbys: boolean;

@@ -54,6 +54,8 @@ export interface FenceLoan {
   readonly fence: Fence;
   /** Whether this agent has begun to change the fence, which ends its predecessor's use of it. */
   readonly isTakenOver: () => boolean;
+  /** How long clients outlast the last renewal. */
+  readonly holdMs: number;
   /** Refuses all further changes, and resolves when none is in progress. */
   revoke(): Promise<void>;
 }
@@ -108,6 +110,7 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
       endReads: guarded(fence.endReads),
     },
     isTakenOver: () => isTakenOver,
+    holdMs: timings.holdMs ?? timings.fenceMs,
     async revoke() {
       isRevoked = true;
       await Promise.allSettled(changes);
@@ -131,7 +134,8 @@ export async function succeed(
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const polling = { clock, signal, intervalMs: POLL_MS };
-  if (retired.hasClients) await waitUntil(loan.isTakenOver, { ...polling, timeoutMs: TAKEOVER_MAX_MS });
+  if (retired.hasClients)
+    await waitUntil(loan.isTakenOver, { ...polling, timeoutMs: TAKEOVER_MAX_MS + loan.holdMs });
   // No renewal of this agent has begun an epoch, so the old agent's must not stay.
   if (!loan.isTakenOver()) await loan.fence.close();
   const { ableToCommit, ableToRead } = retired.report();
