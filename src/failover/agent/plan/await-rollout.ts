@@ -45,6 +45,10 @@ export async function awaitRollout(options: AwaitRolloutOptions): Promise<void> 
   const app = (currentHost().newServer ?? newComponentServer)(1_024);
   app.get(AGENT_ROUTES.live.path, (_request, reply) => reply.send({ site }));
   app.get(AGENT_ROUTES.status.path, (_request, reply) => reply.code(503).send({ error: WAITING }));
+  // This answers before the body is read.
+  app.addHook("onRequest", async ({ method }, reply) =>
+    method === "POST" ? reply.code(503).send({ error: WAITING }) : undefined,
+  );
   await using _server = await listenAsAgent(app, self);
   log.info(WAITING);
   await options.onWaiting();
