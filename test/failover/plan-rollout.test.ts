@@ -75,8 +75,15 @@ function operationAt(planned: ReturnType<typeof decide>, stepKind: string): Rout
     id: "1",
     request: { kind: "apply", settings: {}, revision: 0 },
     results: Array.from({ length }, () => ({ what: null })),
-    ...{ summary: "", primary: "a", by: "", person: null, reason: null, askedAt: "", changedAt: "" },
-    ...{ ended: null, endedBecause: null },
+    summary: "",
+    primary: "a",
+    by: "",
+    person: null,
+    reason: null,
+    askedAt: "",
+    changedAt: "",
+    ended: null,
+    endedBecause: null,
   };
 }
 
