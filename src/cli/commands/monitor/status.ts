@@ -141,9 +141,14 @@ async function show(options: Options): Promise<void> {
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
   let lastDrill = await describeLastDrill(evidence, plan, clock);
-  const readBackups = planBackupReader(plan, clock, signal, options.searchTimeout);
+  // A lab takes no backups into the plan's own repository, so what that holds says nothing about the lab.
+  const isLab = file.startsWith(`${LAB_DIRECTORY}/`);
+  const { storage } = plan.backup ?? {};
+  const hasLabRepository = storage?.kind === "folder" && storage.path.startsWith(`${LAB_DIRECTORY}/`);
+  const readBackups =
+    isLab && !hasLabRepository ? null : planBackupReader(plan, clock, signal, options.searchTimeout);
   const readPastFailovers = pastFailoversReader(plan, { clock, signal });
-  const backupGap = file.startsWith(`${LAB_DIRECTORY}/`) ? null : missingBackup(plan);
+  const backupGap = isLab ? null : missingBackup(plan);
   let drillReadAtMs = clock.nowMs();
   const queryStatus = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
     if (clock.nowMs() - drillReadAtMs > EVIDENCE_EVERY_MS) {
