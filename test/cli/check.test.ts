@@ -36,6 +36,12 @@ test("a plan with only notes is explained, and passes --strict", async () => {
     assert.match(stdout, part);
 });
 
+test("an error fails a check without --strict, which says neither ok nor --strict", async () => {
+  const { code, stdout } = await check(editedExample("intercontinental", { "links.1.roundTrip": "600ms" }));
+  assert.equal(code, 1);
+  assert.match(stdout, /^failed .*\[link-too-long\].*\nfailed, because of the errors above\n$/s);
+});
+
 test("a warning fails only a strict check", async () => {
   assert.equal((await check(WITH_WARNING)).code, 0);
   const { code, stdout } = await check(WITH_WARNING, "--strict", "-o", "json");

@@ -1,7 +1,7 @@
 // Validates and explains a plan file of any kind, for `outlast check -f PLAN`.
 import { stat } from "node:fs/promises";
 import { OutlastError, usageError } from "../../core/outcome.ts";
-import { analysePlan, passesCheck } from "../../plan/analysis/analyse.ts";
+import { analysePlan, passesCheck, type PlanAnalysis } from "../../plan/analysis/analyse.ts";
 import type { DrillEvidence } from "../../plan/analysis/drill-record.ts";
 import { type CheckedFile, planCheckDocument, sarifDocument } from "../../plan/analysis/output/documents.ts";
 import { explanationLines, findingLines } from "../../plan/analysis/output/text.ts";
@@ -29,7 +29,15 @@ export interface CheckPlanOptions {
   readonly evidence?: string;
 }
 
-export const STRICT_FAILURE = "failed, because --strict allows no warnings";
+type Findings = Pick<PlanAnalysis, "findings">;
+
+/** The first line, which describes the file. */
+export const headingLine = (analysis: Findings, description: string): string =>
+  `${passesCheck(analysis, false) ? "ok" : "failed"} ${description}`;
+
+/** The last line of a check that has failed. */
+export const failureLine = (analysis: Findings): string =>
+  `failed, because ${passesCheck(analysis, false) ? "--strict allows no warnings" : "of the errors above"}`;
 
 /** A misspelt directory would hide failed drills. The default directory need not exist. */
 async function assertEvidenceDirectory(path: string): Promise<void> {
@@ -88,14 +96,16 @@ async function checkRecipePlan(
   if (plan === null) throw invalidPlanError(file, errors);
   const passes = passesCheck(analysis, options.strict === true);
   if (options.output !== "text") return passes;
-  printLine(`ok ${file}: ${plan.name}, ${plan.sites.length} sites, recipe ${plan.recipe.name}`);
+  printLine(
+    headingLine(analysis, `${file}: ${plan.name}, ${plan.sites.length} sites, recipe ${plan.recipe.name}`),
+  );
   printLine(
     [
       ...recipeExplanationLines(plan, file, explanation?.drills ?? null),
       ...findingLines(file, findings),
     ].join("\n"),
   );
-  if (!passes) printLine(STRICT_FAILURE);
+  if (!passes) printLine(failureLine(analysis));
   return passes;
 }
 
@@ -114,9 +124,9 @@ async function checkBalancerOnlyPlan(
   assertHostsResolved(hosts, file);
   const passes = passesCheck(analysis, options.strict === true);
   if (options.output !== "text") return passes;
-  printLine(`ok ${file}: ${plan.name}, ${plan.sites.length} sites, a balancer alone`);
+  printLine(headingLine(analysis, `${file}: ${plan.name}, ${plan.sites.length} sites, a balancer alone`));
   printLine([...balancerExplanationLines(plan, explanation), ...findingLines(file, findings)].join("\n"));
-  if (!passes) printLine(STRICT_FAILURE);
+  if (!passes) printLine(failureLine(analysis));
   return passes;
 }
 
@@ -126,7 +136,7 @@ const engineOf = ({ workload: { engine, version } }: Plan): CurrentEngine => ({
   versions: version === null ? [] : [version],
 });
 
-/** An invalid plan is an error (exit 2) in every format. Returns false if `strict` and the plan has a warning. */
+/** An invalid plan is an error (exit 2) in every format. Returns false if a finding is an error or, with `strict`, a warning. */
 export async function checkPlanFile(
   file: string,
   text: string,
@@ -149,13 +159,16 @@ export async function checkPlanFile(
   if (output !== "text") return passes;
   const { plan, explanation, findings } = analysis;
   printLine(
-    `ok ${file}: ${plan.name}, ${plan.sites.length} sites, ${plan.workload.engine}, ${plan.strategy.kind}`,
+    headingLine(
+      analysis,
+      `${file}: ${plan.name}, ${plan.sites.length} sites, ${plan.workload.engine}, ${plan.strategy.kind}`,
+    ),
   );
   for (const { site, host, address } of hosts) printLine(`ok ${host} (site ${site}) resolves to ${address}`);
   // The findings have the problems.
   const proofLines =
     proof === null || proof.tests.length === 0 ? [] : formatProofStatus({ ...proof, problems: [] });
   printLine([...explanationLines(explanation), ...proofLines, ...findingLines(file, findings)].join("\n"));
-  if (!passes) printLine(STRICT_FAILURE);
+  if (!passes) printLine(failureLine(analysis));
   return passes;
 }

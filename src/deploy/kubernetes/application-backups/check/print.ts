@@ -6,7 +6,8 @@ import { printLine } from "../../../../platform/runtime/print.ts";
 import {
   type CheckPlanOptions,
   printCheckDocument,
-  STRICT_FAILURE,
+  failureLine,
+  headingLine,
 } from "../../../../verify/sessions/check-plan.ts";
 import { analyseApplications, recoveryLines, requireValidApplications } from "./analyse.ts";
 import { usageError } from "../../../../core/outcome.ts";
@@ -26,7 +27,7 @@ export async function checkApplicationsFile(
   if (options.output !== "text") return passes;
   printLine(
     [
-      `ok ${file}: ${formatPlural(analysis.applications.length, "application")}`,
+      headingLine(analysis, `${file}: ${formatPlural(analysis.applications.length, "application")}`),
       "",
       "Predicted RTO, from the confirmation of all requests",
       ...recoveryLines(analysis).map((line) => `  ${line}`),
@@ -34,7 +35,7 @@ export async function checkApplicationsFile(
         ? ["For a plan's drills, proof records and host names, check it in a file by itself."]
         : []),
       ...findingLines(file, analysis.findings),
-      ...(passes ? [] : [STRICT_FAILURE]),
+      ...(passes ? [] : [failureLine(analysis)]),
     ].join("\n"),
   );
   return passes;
