@@ -40,6 +40,7 @@ import { startPlanFollower } from "./plan/follower.ts";
 import { succeed } from "./plan/succession.ts";
 import type { ReplaceableAgent } from "./plan/successive-agents.ts";
 import { isSteadyState } from "./store/local-member.ts";
+import { waitUntil } from "../../platform/runtime/poll.ts";
 
 export interface FailoverAgent extends ReplaceableAgent, Pick<StatusProvider, "status" | "report"> {
   /** Resolves if the agent cannot continue because the fence is missing or changed. */
@@ -50,6 +51,9 @@ export interface FailoverAgent extends ReplaceableAgent, Pick<StatusProvider, "s
   /** Moves the primary away, if it is here and a standby can take it. Call it before disposing of the agent. */
   switchOverOnStop(): Promise<void>;
 }
+
+const OBSERVE_AGAIN_MS = 50;
+const LAST_OBSERVATION_MS = 1_000;
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE, what the fence throws). */
 export async function startFailoverAgent(options: FailoverAgentOptions): Promise<FailoverAgent> {
@@ -243,6 +247,9 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
         store[Symbol.asyncDispose](),
         resources.storeFilter[Symbol.asyncDispose](),
       ]);
+      // Readers and health checks depend on this observation until the next agent has one.
+      const isObserved = () => poller.pollNow().then(() => poller.observed().kind === "known");
+      await waitUntil(isObserved, { clock, intervalMs: OBSERVE_AGAIN_MS, timeoutMs: LAST_OBSERVATION_MS });
       const { holder, expiryWait } = decisions.state();
       const remains = ownedStack.move();
       return {
