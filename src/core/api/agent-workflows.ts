@@ -106,6 +106,18 @@ export const forcedRecoverySchema = z.object({
 });
 export type ForcedRecovery = z.infer<typeof forcedRecoverySchema>;
 
+/** Later releases may add kinds. */
+export const failoverCauseSchema = z.object({ kind: z.string(), words: z.string() });
+export type FailoverCause = z.infer<typeof failoverCauseSchema>;
+
+/** `site` is the one that the event concerns. */
+export const timelineEventSchema = z.object({
+  event: z.string(),
+  site: z.string().optional(),
+  atMs: z.number(),
+});
+export type TimelineEvent = z.infer<typeof timelineEventSchema>;
+
 export const historyEntrySchema = z.object({
   at: z.string().nullable(),
   kind: z.string(),
@@ -120,6 +132,15 @@ export const historyEntrySchema = z.object({
   /** With the outcome "refused": it ended after its checks, and `steps` lists what was done. */
   failed: z.boolean().optional(),
   because: z.string().nullable(),
+  /** Why the primary changed, oldest first. Empty if unknown. */
+  causes: z.array(failoverCauseSchema).readonly().optional(),
+  /** What the other sites saw of the former primary when the change began. */
+  observations: z
+    .array(z.object({ site: z.string(), words: z.string() }))
+    .readonly()
+    .optional(),
+  /** When `site` saw each event, on its monotonic clock and counted from the first. */
+  timeline: z.object({ site: z.string(), events: z.array(timelineEventSchema).readonly() }).optional(),
   /** The estimate made before the decision. `ms` is an upper bound and `bytes` a lower bound. */
   predictedLoss: z
     .object({ ms: z.number().nullable(), bytes: z.number().nullable(), words: z.string() })

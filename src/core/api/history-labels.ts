@@ -1,5 +1,5 @@
-// Labels the kind, the outcome and the data loss of a history entry for display.
-import type { AgentHistoryEntry } from "./agent-workflows.ts";
+// Labels the kind, the outcome, the causes and the data loss of a history entry for display.
+import type { AgentHistoryEntry, FailoverCause } from "./agent-workflows.ts";
 
 /**
  * Released versions do not know the outcome "failed", so JSON uses "refused" with a flag for an operation that may have
@@ -19,6 +19,10 @@ const KIND_LABELS: Readonly<Record<string, string>> = {
 /** JSON keeps the stored kinds. */
 export const historyKindLabel = ({ kind }: Pick<AgentHistoryEntry, "kind">): string =>
   KIND_LABELS[kind] ?? kind;
+
+/** Null if there are none. */
+export const causesLabel = (causes: readonly FailoverCause[]): string | null =>
+  causes.length === 0 ? null : causes.map(({ words }) => words).join("; ");
 
 /** Null for an entry that opened no epoch with existing data, and so cannot have lost any. */
 export const actualLossLabel = ({

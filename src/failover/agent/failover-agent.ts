@@ -11,6 +11,8 @@ import type { OutlastError, Reading } from "../../core/outcome.ts";
 import type { MemberObservation } from "../../engines/contracts/engine.ts";
 import { initialFailoverState, type FailoverState } from "../state-machine/site-state.ts";
 import { type FrontendSupervisor, type FrontendSupervisorOptions, superviseFrontend } from "./frontend.ts";
+import { startFailoverObserver } from "./history/failover-observer.ts";
+import { startTermMonitor } from "./history/term-monitor.ts";
 import { startLeaseServices } from "./lease/lease.ts";
 import { reserveNonces } from "./lease/nonces.ts";
 import { monitorLinks } from "./link-monitor.ts";
@@ -75,12 +77,22 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   const token = await readAgentToken(options.tokenFileOverride, dataDirectory);
   const hasData = await member.hasData();
   const nonces = await reserveNonces(metadataFile);
+  const watchOptions = { ...resources, site, plan, dataDirectory, clock, log, signal: stop.signal };
+  const term = await startTermMonitor({
+    ...watchOptions,
+    onEnded: (end) => historyRecorder.recordTermEnd(end),
+  });
+  const observer = startFailoverObserver({
+    ...watchOptions,
+    onObserved: (seen) => historyRecorder.recordObservation(seen),
+  });
   const decisions = startDecisionLoop(
     { ...initialState(options, plan, nonces.first), expiryWait: retired?.expiryWait ?? null },
     clock,
     log,
     (action, state) => perform(action, state),
     options.rules,
+    (decision) => [term, observer].forEach((watcher) => watcher.observe(decision)),
   );
   const { fencedBecause } = metadataFile.current();
   if (fencedBecause !== null) decisions.distrust(fencedBecause);
@@ -128,12 +140,23 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     reloadsAtOnce: requireReplication(engine).reloadsAtOnce === true,
     discardsUnappliedLog: requireReplication(engine).discardsUnappliedLog === true,
     onOpened: () => {
+      observer.markServing();
       if (frontend === null) void statusProvider.announce(); // a front-end announces itself
     },
-    onFenceGone: failed.resolve,
+    onFenceGone(error) {
+      term.reportCause("agent-stopped", `the agent of ${site} stopped itself: ${error.failure.what}`);
+      failed.resolve(error);
+    },
   });
   const perform = actionDispatcher({ ...context, lease, actions });
-  const controls = { closeFence: lease.close, restartRequested: restartRequested.resolve };
+  let isChangingStore = false;
+  const controls = {
+    closeFence: lease.close,
+    restartRequested() {
+      isChangingStore = true;
+      restartRequested.resolve();
+    },
+  };
   const store = stack.use(
     startStoreServices({
       ...context,
@@ -217,10 +240,11 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     stop.abort();
     stopFencing.abort();
     started.resolve();
+    const termSaved = term.stop(isChangingStore);
     await actions.idle();
     // Stop these in parallel, because the agent must exit within a second.
     const disposals = [frontend, member, storeMember].map((part) => part?.[Symbol.asyncDispose]());
-    await Promise.all([...loops, ...fenceLoops, ...disposals]);
+    await Promise.all([...loops, ...fenceLoops, ...disposals, termSaved]);
   });
   if (retired !== undefined) await succeed(retired, fenceLoan, statusProvider.report, context);
   const api = stack.use(new AsyncDisposableStack());
@@ -242,6 +266,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     async retire() {
       stop.abort();
       await Promise.all([
+        term.stop(true),
         actions.idle(),
         ...loops,
         store[Symbol.asyncDispose](),

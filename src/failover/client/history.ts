@@ -1,6 +1,11 @@
 // Fetches a workload's history from its agents (failovers and operations) and its DNS servers (drains), and formats it.
 import type { z } from "zod";
-import { actualLossLabel, historyKindLabel, historyOutcomeLabel } from "../../core/api/history-labels.ts";
+import {
+  actualLossLabel,
+  causesLabel,
+  historyKindLabel,
+  historyOutcomeLabel,
+} from "../../core/api/history-labels.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { hasWorkload, type Plan, type RoutingPlan } from "../../core/plan/plan.ts";
 import { planBalancers } from "../../network/balancer/balancer-client.ts";
@@ -11,6 +16,7 @@ import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { type AgentHistoryEntry, agentHistorySchema } from "../../core/api/agent-workflows.ts";
 import { abortAfter } from "../../platform/runtime/clock.ts";
 import { currentHost } from "../host.ts";
+import { isHandover } from "../state-machine/workflows/steps.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
 
@@ -80,6 +86,36 @@ export async function fetchFailoverHistory(
   });
 }
 
+const EVENT_LABELS: Readonly<Record<string, string>> = {
+  "last-renewal": "last renewal",
+  released: "lease released",
+  detected: "new epoch",
+  restarted: "failover restarted",
+};
+
+function explanationLines({
+  kind,
+  why,
+  causes = [],
+  observations = [],
+  timeline,
+}: AgentHistoryEntry): string[] {
+  // The headline names the requester.
+  const faults = causes.filter((cause) => cause.kind !== "requested");
+  const cause = causesLabel(faults);
+  const events = (timeline?.events ?? []).map(
+    ({ event, site, atMs }) =>
+      `${site === undefined ? "" : `${site} `}${EVENT_LABELS[event] ?? event} ${(atMs / 1_000).toFixed(2)} s`,
+  );
+  const isRoutine = isHandover(kind) && faults.length === 0;
+  return [
+    ...(why === null ? [] : [`  reason: ${why}`]),
+    ...(cause === null || cause === why ? [] : [`  cause: ${cause}`]),
+    ...(isRoutine ? [] : observations.map(({ site, words }) => `  observed by ${site}: ${words}`)),
+    ...(timeline === undefined ? [] : [`  timeline at ${timeline.site}: ${events.join(", ")}`]),
+  ];
+}
+
 export function formatFailoverHistory(items: readonly AgentHistoryEntry[]): string[] {
   if (items.length === 0) return ["no events have been recorded"];
   return items.flatMap((entry) => {
@@ -94,7 +130,7 @@ export function formatFailoverHistory(items: readonly AgentHistoryEntry[]): stri
     const actualLoss = actualLossLabel(entry);
     return [
       headline,
-      ...(entry.why === null ? [] : [`  reason: ${entry.why}`]),
+      ...explanationLines(entry),
       ...(entry.because === null ? [] : [`  outcome: ${entry.because}`]),
       ...(entry.predictedLoss === null ? [] : [`  predicted data loss: ${entry.predictedLoss.words}`]),
       ...(actualLoss === null ? [] : [`  actual data loss: ${actualLoss}`]),

@@ -96,15 +96,17 @@ export function startHolding(epoch: number, leaseRevision: number, nowMs: number
   };
 }
 
+/** Evaluated at the time the renewal is due, because an agent that has stalled since then could not run a test commit. */
+export const lacksRecentCommit = (holder: HoldingLease, timings: LeaseTimings): boolean =>
+  holder.lastCommitAtMs !== null && holder.nextRenewalAtMs - holder.lastCommitAtMs > timings.proofOfLifeMs;
+
 export function tickLeaseHolder(holder: LeaseHolder, context: LeaseHolderContext): LeaseHolderDecision {
   if (holder.kind !== "holding") return unchanged(holder);
   const { nowMs, timings, nextNonce, site, rules } = context;
   const confirmDecision = confirmRenewal(holder, context);
-  // Evaluate at the time the renewal was due, because an agent that has stalled since then could not run a test commit.
   const { lastCommitAtMs, nextRenewalAtMs } = holder;
-  const hasRecentCommit =
-    lastCommitAtMs === null || nextRenewalAtMs - lastCommitAtMs <= timings.proofOfLifeMs;
-  if (nowMs < nextRenewalAtMs || !hasRecentCommit) return { ...confirmDecision, usedNonce: false };
+  if (nowMs < nextRenewalAtMs || lacksRecentCommit(holder, timings))
+    return { ...confirmDecision, usedNonce: false };
   const lease: LeaseRecord = {
     epoch: holder.epoch,
     holder: site,

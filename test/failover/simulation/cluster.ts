@@ -66,6 +66,7 @@ export interface ClusterObserver {
   onCrash(cause: unknown): void;
 }
 
+const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
 const RESTART_MS = 1_000;
 const MILESTONES = new Set([
   "epoch-changed",
@@ -220,6 +221,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
 
   const sites = machines.map((machine, index) => {
     let outages = 0;
+    machine.files.set(BOOT_ID_FILE, "first boot");
     const site: Site = {
       name: machine.name,
       isWitness: plan.sites[index]?.witness === true,
@@ -232,6 +234,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
       powerOff() {
         outages += 1;
         machine.isOn = false;
+        machine.files.set(BOOT_ID_FILE, `booted after ${world.time.nowMs()} ms`);
         site.fence.close();
         for (const process of machine.processes) process.exit();
         return () => {

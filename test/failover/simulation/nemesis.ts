@@ -92,10 +92,12 @@ export async function injectFaults(
 
   function inject(name: FaultName, site: Site, isLasting: boolean, minMs = 0): Heal {
     world.trace("fault", `${name} at ${site.name}${isLasting ? ", lasting" : ""}`);
+    const recordEnd = oracle.onFault(name, site);
     let end: Heal | null = FAULTS[name](site, cluster);
     const heal = () => {
       if (end !== null) world.trace("fault", `end of ${name} at ${site.name}`);
       end?.();
+      recordEnd();
       end = null;
     };
     faults.push({ name, site, isLasting, heal });

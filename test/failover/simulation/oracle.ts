@@ -1,12 +1,15 @@
 // Checks safety against what the fakes really did. It reads no state of an agent, and uses none of the production rules.
 import type { AgentHistoryEntry } from "../../../src/core/api/agent-workflows.ts";
+import { formatFailoverHistory } from "../../../src/failover/client/history.ts";
 import type { WorkflowRecord } from "../../../src/failover/state-machine/workflows/advance.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import type { StoreSwap } from "../../../src/failover/store/contract.ts";
+import { type FaultSpan, untrueCause } from "./causes.ts";
 import { MEMBER_DIRECTORY, type Site, STORE_DIRECTORY } from "./cluster.ts";
 import { databaseAt, databaseFilesAt, type LogRecord } from "./fakes/database-server.ts";
 import type { World } from "./fakes/machine.ts";
 import { storeFilesAt } from "./fakes/store-server.ts";
+import type { FaultName } from "./faults.ts";
 import { RPO_MS, type Scenario } from "./scenario.ts";
 
 export type Violate = (rule: string, detail: string) => void;
@@ -34,6 +37,8 @@ export interface Oracle {
   acknowledgedCount(): number;
   onConfirmed(site: Site, epoch: number): void;
   onSwapped(swap: StoreSwap): void;
+  /** Call the result when the fault ends. */
+  onFault(name: FaultName, site: Site): () => void;
   /** Tries one write at every site, as clients with stale routes would. */
   write(): void;
   /** An operator accepts any loss. Call the result when the command has ended. */
@@ -61,6 +66,7 @@ export function newOracle(
   const { time } = world;
   const allowedLossMs = scenario.plan.strategy.acknowledgements === 0 ? RPO_MS : -1;
   const openings: Opening[] = [];
+  const faults: FaultSpan[] = [];
   const storeIds: string[] = [];
   const carriedOut = new Set<string>();
   let hasEstimatedLoss = false;
@@ -145,11 +151,15 @@ export function newOracle(
 
   function checkHistory(items: readonly AgentHistoryEntry[]): void {
     // The entries of an abandoned store's epochs are gone, and two sites use their numbers again.
-    for (const { epoch, to, outcome, reallyLost, kind, predictedLoss } of items) {
+    for (const entry of items) {
+      const { epoch, to, outcome, reallyLost, kind, predictedLoss } = entry;
       const candidates = openings.filter((each) => each.epoch === epoch);
       const opening = candidates.findLast(({ site }) => site.name === to);
       if (outcome !== "done" || to === null || candidates.length === 0) continue;
-      if (opening === undefined)
+      world.trace("history", formatFailoverHistory([entry]).join("\n"));
+      const untruth = opening && untrueCause(entry, opening, openings, faults);
+      if (untruth != null) violate("untrue history", `the ${kind} of epoch ${epoch} ${untruth}`);
+      else if (opening === undefined)
         violate("untrue history", `the ${kind} of epoch ${epoch} names ${to}, which did not serve it`);
       else if (reallyLost !== null && reallyLost.transactions === 0 && opening.lostCount > 0)
         violate(
@@ -182,6 +192,13 @@ export function newOracle(
         hasEstimatedLoss ||= proofs.some(({ loss }) => loss?.complete === false);
         if (ended === "done") carriedOut.add(requestedBy);
       }
+    },
+    onFault(name, site) {
+      const span = { name, site: site.name, fromMs: time.nowMs(), untilMs: Number.POSITIVE_INFINITY };
+      faults.push(span);
+      return () => {
+        span.untilMs = Math.min(span.untilMs, time.nowMs());
+      };
     },
     write: () => sitesOf().forEach(writeAt),
     acceptLoss() {

@@ -3,6 +3,7 @@
 import { decideFailover } from "../../state-machine/decide.ts";
 import { type SafetyRules, SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverAction, FailoverEvent, FailoverState } from "../../state-machine/site-state.ts";
+import type { DecisionRecord } from "../../state-machine/history/decision-record.ts";
 import { nextTickAtMs } from "../../state-machine/next-tick.ts";
 import { startAlarm } from "../../../platform/runtime/alarm.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -38,11 +39,13 @@ export function startDecisionLoop(
   log: Log,
   perform: (action: FailoverAction, state: FailoverState) => void,
   rules: SafetyRules = SAFETY_RULES,
+  onDecided?: (decision: DecisionRecord) => void,
 ): DecisionLoop {
   let state = initialState;
   const events: FailoverEvent[] = [];
   let isDeciding = false;
   let followUpTickAtMs = Number.POSITIVE_INFINITY;
+  let tickDueAtMs = Number.POSITIVE_INFINITY;
   const alarm = startAlarm(clock);
 
   function logChanges(previousState: FailoverState): void {
@@ -77,14 +80,24 @@ export function startDecisionLoop(
       const previousState = state;
       // A site that distrusts the store makes no decisions, but its status keeps showing the store and the member.
       if (state.distrustReason !== null) state = { ...state, ...observationsIn(next) };
-      const decision = decideFailover(state, next, clock.nowMs(), rules);
+      const nowMs = clock.nowMs();
+      const decision = decideFailover(state, next, nowMs, rules);
       state = decision.state;
       logChanges(previousState);
       for (const action of decision.actions) perform(action, state);
+      onDecided?.({
+        previous: previousState,
+        event: next,
+        state,
+        nowMs,
+        lateMs: Math.max(0, nowMs - tickDueAtMs),
+      });
+      tickDueAtMs = Number.POSITIVE_INFINITY;
       scheduleFollowUpTick(next);
     }
     isDeciding = false;
-    alarm.set(dueAtMs());
+    tickDueAtMs = dueAtMs();
+    alarm.set(tickDueAtMs);
   }
 
   return {

@@ -10,7 +10,7 @@ import type {
 } from "../../../engines/contracts/engine.ts";
 import { diskOutcome, orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { type MemberProcessOptions, MEMBER_STOP_GRACE_MS } from "./process.ts";
-import { asInherited, type SupervisedProcess, restartDelayMs } from "./supervise.ts";
+import { asInherited, type SupervisedExit, type SupervisedProcess, restartDelayMs } from "./supervise.ts";
 import { abortAfter } from "../../../platform/runtime/clock.ts";
 import { currentHost } from "../../host.ts";
 
@@ -54,7 +54,7 @@ export interface DataMember extends AsyncDisposable {
   /** Starts the engine and keeps it running. */
   start(): void;
   /** Registers a callback for each exit of the engine. */
-  onExit(callback: () => void): void;
+  onExit(callback: (exit: SupervisedExit) => void): void;
   /** Stops the engine until `start` is called. It is killed if it does not shut down cleanly within `graceMs`. */
   stop(graceMs: number): Promise<void>;
   /** Ends the supervision, and returns the process, which keeps running. */
@@ -85,7 +85,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   let running: SupervisedProcess | null = options.inherited ?? (await launcher.attach());
   const detached = Promise.withResolvers<null>();
   let processIdentity = running === null ? null : await identifyProcess(running.pid);
-  const exitCallbacks: (() => void)[] = [];
+  const exitCallbacks: ((exit: SupervisedExit) => void)[] = [];
   let failedStarts = 0;
   let hasResponded = false;
   /** Why the last process exited before responding. Null if it did respond, or was stopped deliberately. */
@@ -128,7 +128,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       const { code, signal } = exit;
       running = null;
       processIdentity = null;
-      for (const callback of exitCallbacks) callback();
+      for (const callback of exitCallbacks) callback({ code, signal });
       log.emit({ event: "member-exited", member: spec.name, code, signal });
       failedStarts = hasResponded ? 0 : failedStarts + 1;
       if (shouldRun) lastOutput = await launcher.lastOutput();

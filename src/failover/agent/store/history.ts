@@ -1,13 +1,20 @@
-// Stores history entries for opened epochs and rejoined members, each written once under its own key. At most HISTORY_ENTRIES_MAX
-// of each kind are kept, and the oldest are deleted first.
+// Stores history entries for opened epochs, their explanations and rejoined members, each written once under its own key. At most
+// HISTORY_ENTRIES_MAX of each kind are kept (of observations, for each site), and the oldest are deleted first.
 import * as z from "zod";
-import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
+import {
+  failoverCauseSchema,
+  type ForcedRecovery,
+  forcedRecoverySchema,
+  timelineEventSchema,
+} from "../../../core/api/agent-workflows.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type {
   ApplicationStartRecord,
   EpochOpenedRecord,
   LossReviewRecord,
+  ObservationRecord,
   RejoinRecord,
+  TermEndRecord,
 } from "../../state-machine/workflows/history-records.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import { FORCED_RECOVERIES_PREFIX } from "../store-rebuild/generations.ts";
@@ -24,11 +31,28 @@ export const HISTORY_ENTRIES_MAX = 128;
 const PRUNED_MAX = 8;
 const TIMEOUT_MS = 2_000;
 
+const HISTORY_PREFIX = "past/";
 const OPENED_PREFIX = "past/opened/";
 const REJOINED_PREFIX = "past/returned/";
 const STARTED_PREFIX = "past/started/";
 const REVIEWED_PREFIX = "past/reviewed/";
+const TERM_END_PREFIX = "past/ended/";
+const OBSERVED_PREFIX = "past/observed/";
 
+const termEndSchema = z.object({
+  site: z.string(),
+  epoch: z.int(),
+  causes: z.array(failoverCauseSchema),
+  silentMs: z.number().nullable(),
+});
+const observationSchema = z.object({
+  site: z.string(),
+  epoch: z.int(),
+  fromEpoch: z.int(),
+  words: z.string().nullable(),
+  events: z.array(timelineEventSchema),
+  silentMs: z.number().nullable(),
+});
 const startedSchema = z.object({ epoch: z.int(), hasStarted: z.boolean() });
 const openedSchema = z.object({
   epoch: z.int(),
@@ -67,11 +91,15 @@ export interface FailoverHistoryStore {
     readonly rejoins: readonly RejoinRecord[];
     readonly forcedRecoveries: readonly ForcedRecovery[];
     readonly reviews: readonly LossReviewRecord[];
+    readonly termEnds: readonly TermEndRecord[];
+    readonly observations: readonly ObservationRecord[];
   } | null>;
   /** Returns whether the entry is stored, by this call or an earlier one. Concurrent callers need different authors. */
   recordOpened(record: EpochOpenedRecord, signal: AbortSignal): Promise<boolean>;
   recordStart(record: ApplicationStartRecord, signal: AbortSignal): Promise<boolean>;
   recordRejoin(record: RejoinRecord, signal: AbortSignal): Promise<boolean>;
+  recordTermEnd(record: TermEndRecord, signal: AbortSignal): Promise<boolean>;
+  recordObservation(record: ObservationRecord, signal: AbortSignal): Promise<boolean>;
   recordReview(record: LossReviewRecord, signal: AbortSignal): Promise<boolean>;
 }
 
@@ -133,30 +161,31 @@ export function openFailoverHistoryStore(
 
   return {
     async read(signal) {
-      const [epochEntries, rejoinEntries, recoveryEntries, reviewEntries] = await Promise.all([
-        entries(OPENED_PREFIX, signal),
-        entries(REJOINED_PREFIX, signal),
-        entries(FORCED_RECOVERIES_PREFIX, signal),
-        entries(REVIEWED_PREFIX, signal),
-      ]);
-      // Read last, or an epoch that has ended could seem to lack its record.
-      const startEntries = epochEntries && (await entries(STARTED_PREFIX, signal));
-      if (
-        startEntries === null ||
-        epochEntries === null ||
-        rejoinEntries === null ||
-        recoveryEntries === null ||
-        reviewEntries === null
-      )
-        return null;
+      // One read, so that an epoch that has ended cannot seem to lack the record of its application's start.
+      const readOutcome = await storeClient.readKeys(
+        { prefixes: [HISTORY_PREFIX, FORCED_RECOVERIES_PREFIX] },
+        withDeadline(signal),
+      );
+      if (readOutcome.kind !== "done") return null;
+      const parse = <T>(schema: z.ZodType<T>, prefix: string): T[] =>
+        parseEntries(
+          schema,
+          readOutcome.value.entries.filter(({ key }) => key.startsWith(prefix)),
+        );
       return {
-        openedEpochs: parseEntries(openedSchema, epochEntries),
-        applicationStarts: parseEntries(startedSchema, startEntries),
-        rejoins: parseEntries(rejoinedSchema, rejoinEntries),
-        forcedRecoveries: parseEntries(forcedRecoverySchema, recoveryEntries),
-        reviews: parseEntries(reviewedSchema, reviewEntries),
+        openedEpochs: parse(openedSchema, OPENED_PREFIX),
+        applicationStarts: parse(startedSchema, STARTED_PREFIX),
+        rejoins: parse(rejoinedSchema, REJOINED_PREFIX),
+        forcedRecoveries: parse(forcedRecoverySchema, FORCED_RECOVERIES_PREFIX),
+        reviews: parse(reviewedSchema, REVIEWED_PREFIX),
+        termEnds: parse(termEndSchema, TERM_END_PREFIX),
+        observations: parse(observationSchema, OBSERVED_PREFIX),
       };
     },
+    recordTermEnd: (record, signal) =>
+      writeOnce(TERM_END_PREFIX, `${sortableEpoch(record.epoch)}-${record.site}`, record, signal),
+    recordObservation: (record, signal) =>
+      writeOnce(`${OBSERVED_PREFIX}${record.site}/`, sortableEpoch(record.epoch), record, signal),
     recordOpened: (record, signal) => writeOnce(OPENED_PREFIX, sortableEpoch(record.epoch), record, signal),
     recordStart: (record, signal) => writeOnce(STARTED_PREFIX, sortableEpoch(record.epoch), record, signal),
     recordRejoin: (record, signal) =>
@@ -186,19 +215,26 @@ export interface FailoverHistoryRecorder {
   readonly read: FailoverHistoryStore["read"];
   /** Records that the local member has rejoined as a standby. */
   recordRejoin(rejoin: Omit<RejoinRecord, "site" | "at">): void;
+  recordTermEnd(record: TermEndRecord): void;
+  recordObservation(record: ObservationRecord): void;
   /** Returns whether the review is stored. */
   recordReview(review: Omit<LossReviewRecord, "at">): Promise<boolean>;
   run(): Promise<void>;
 }
 
+interface PendingEntry {
+  readonly what: string;
+  write(): Promise<boolean>;
+}
+
 const POLL_MS = 300;
-const WAITING_MAX = 16;
+const WAITING_MAX = 48;
 const STARTED_WITHIN_MS = 3_600_000;
 
 export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): FailoverHistoryRecorder {
   const { site, storeClient, author, decisions, clock, log, signal } = options;
   const historyStore = openFailoverHistoryStore(storeClient, author);
-  let pendingRejoins: readonly RejoinRecord[] = [];
+  let pending: readonly PendingEntry[] = [];
   let recordedEpoch = 0;
   let awaitedStart: { readonly epoch: number; readonly untilMs: number } | null = null;
 
@@ -245,23 +281,37 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
     if (await historyStore.recordStart({ epoch, hasStarted }, signal)) awaitedStart = null;
   }
 
-  async function writeRejoin(): Promise<void> {
-    const [first] = pendingRejoins;
-    if (first === undefined || !(await historyStore.recordRejoin(first, signal))) return;
-    pendingRejoins = pendingRejoins.filter((entry) => entry !== first); // More entries may have arrived meanwhile.
+  function enqueue(entry: PendingEntry): void {
+    if (pending.length >= WAITING_MAX)
+      log.warning(
+        `dropped a history entry, because the consensus store does not answer: ${pending[0]?.what}`,
+      );
+    pending = [...pending, entry].slice(-WAITING_MAX);
+  }
+
+  async function writePending(): Promise<void> {
+    for (const entry of pending) {
+      if (!(await entry.write())) return;
+      pending = pending.filter((each) => each !== entry); // More entries may have arrived meanwhile.
+    }
   }
 
   return {
     read: historyStore.read,
     recordRejoin(rejoin) {
-      if (pendingRejoins.length >= WAITING_MAX) {
-        log.warning(
-          `dropped a history entry, because the consensus store does not answer: ${pendingRejoins[0]?.what}`,
-        );
-        pendingRejoins = pendingRejoins.slice(1);
-      }
-      pendingRejoins = [...pendingRejoins, { site, at: clock.wall(), ...rejoin }];
+      const record = { site, at: clock.wall(), ...rejoin };
+      enqueue({ what: rejoin.what, write: () => historyStore.recordRejoin(record, signal) });
     },
+    recordTermEnd: (record) =>
+      enqueue({
+        what: `why epoch ${record.epoch} ended`,
+        write: () => historyStore.recordTermEnd(record, signal),
+      }),
+    recordObservation: (record) =>
+      enqueue({
+        what: `the timeline of epoch ${record.epoch}`,
+        write: () => historyStore.recordObservation(record, signal),
+      }),
     recordReview: (review) =>
       openFailoverHistoryStore(storeClient, options.reviewAuthor).recordReview(
         { ...review, at: clock.wall() },
@@ -271,7 +321,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       while (!signal.aborted) {
         await writeStart();
         await writeOpened();
-        await writeRejoin();
+        await writePending();
         await coalescedSleep(clock, POLL_MS, signal);
       }
     },

@@ -10,7 +10,11 @@ import {
   type StepOutcome,
 } from "../../state-machine/workflows/advance.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
-import type { WorkflowStep, WorkflowStepKind } from "../../state-machine/workflows/steps.ts";
+import {
+  AGENT_STOPPING,
+  type WorkflowStep,
+  type WorkflowStepKind,
+} from "../../state-machine/workflows/steps.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { WantedStandbys } from "./switchover-obstacles.ts";
 import type { Unfence } from "./unfence.ts";
@@ -24,7 +28,6 @@ import type { MemberActions } from "../member/actions.ts";
 import { type AgentMetadataFile, describeAttachment } from "../member/metadata.ts";
 import { reinitialiseStepPerformers } from "./reinitialise-steps.ts";
 import { diskRefusal } from "../readiness/write-failures.ts";
-import { AGENT_STOPPING } from "./switchover-on-stop.ts";
 import { abortAfter } from "../../../platform/runtime/clock.ts";
 
 export interface StepContext extends LostSitesContext {

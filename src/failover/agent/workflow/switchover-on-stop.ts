@@ -3,6 +3,7 @@
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
+import { AGENT_STOPPING } from "../../state-machine/workflows/steps.ts";
 import { hasUncleanHandover, UNSAVED_STATE } from "../../state-machine/workflows/unclean-handover.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 
@@ -21,8 +22,6 @@ export interface SwitchoverOnStopOptions {
   readonly log: Pick<Log, "info" | "warning">;
 }
 
-/** The reason with which the switchover is recorded. */
-export const AGENT_STOPPING = "the agent is stopping";
 /** A refusal may pass, for example when another workflow ends. */
 const RETRY_FOR_MS = 10_000;
 const RETRY_EVERY_MS = 1_000;

@@ -1,4 +1,5 @@
 // Defines the records from which a workload's history is built (history.ts).
+import type { FailoverCause, TimelineEvent } from "../../../core/api/agent-workflows.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 
 /** Written by the primary when it opens an epoch. */
@@ -15,6 +16,28 @@ export interface EpochOpenedRecord {
   readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
   readonly restartedVoters?: EpochRecord["restartedVoters"];
   readonly unprotected?: EpochRecord["unprotected"];
+}
+
+/** Written by a former primary, once it sees that a later epoch has opened. */
+export interface TermEndRecord {
+  readonly site: string;
+  /** The epoch that it led. */
+  readonly epoch: number;
+  readonly causes: readonly FailoverCause[];
+  /** The time from its last renewal until it learned of the next epoch. Null if its agent restarted meanwhile. */
+  readonly silentMs: number | null;
+}
+
+/** Written by each site that has watched an epoch begin and open. */
+export interface ObservationRecord {
+  readonly site: string;
+  readonly epoch: number;
+  readonly fromEpoch: number;
+  /** What it saw of the former primary. Null at that primary itself. */
+  readonly words: string | null;
+  readonly events: readonly TimelineEvent[];
+  /** For how long the lease had been silent when this site began the change. Null if another site began it. */
+  readonly silentMs: number | null;
 }
 
 /** Written by the primary once an application that it does not start itself has served, or has taken too long. */

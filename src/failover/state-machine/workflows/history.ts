@@ -18,6 +18,7 @@ import {
   describeUnprotected,
   splitUnprotected,
 } from "../data-loss/failover-loss.ts";
+import { explainChange, type Explanation, type ExplanationRecords } from "../history/explanation.ts";
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import {
   AUTOMATIC_REQUESTER,
@@ -31,14 +32,13 @@ import {
 import { hasUncleanHandover, UNSAVED_STATE } from "./unclean-handover.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
-export interface FailoverHistoryEntry extends LossFinding {
+export interface FailoverHistoryEntry extends LossFinding, Explanation {
   readonly at: string | null;
   /** "takeover" is an automatic failover, and "founding" is the bootstrap. */
   readonly kind: WorkflowKind | "takeover" | "founding" | "forced-recovery";
   readonly by: string;
   /** The name in the requester's certificate. If null, `by` is unverified input. */
   readonly person: string | null;
-  readonly why: string | null;
   readonly from: string | null;
   readonly to: string | null;
   /** The resulting epoch, or null if there is none. */
@@ -57,7 +57,7 @@ export interface FailoverHistoryEntry extends LossFinding {
   readonly steps: readonly { readonly step: string; readonly what: string; readonly by: string }[];
 }
 
-export interface FailoverHistoryRecords {
+export interface FailoverHistoryRecords extends ExplanationRecords {
   readonly workflows: readonly WorkflowRecord[];
   readonly openedEpochs: readonly EpochOpenedRecord[];
   readonly rejoins: readonly RejoinRecord[];
@@ -89,6 +89,7 @@ export function failoverHistory({
   emptiesTables = false,
   applicationStarts = [],
   forcedRecoveries = [],
+  ...explanationRecords
 }: FailoverHistoryRecords): FailoverHistoryEntry[] {
   const workflows = unsortedWorkflows.toSorted((a, b) => (a.askedAt ?? "").localeCompare(b.askedAt ?? ""));
   const epochs = openedEpochs
@@ -129,6 +130,10 @@ export function failoverHistory({
   });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries]
+    .map((entry) => {
+      const change = epochs.find(({ epoch }) => epoch === entry.epoch && epoch > 1);
+      return change === undefined ? entry : { ...entry, ...explainChange(entry, change, explanationRecords) };
+    })
     .map((entry) => (emptiesTables ? withEmptiedTables(entry, epochs) : entry))
     .map((entry) =>
       awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)) : entry,
@@ -277,7 +282,7 @@ function epochEntry(openedEpoch: EpochChange, rejoins: readonly RejoinRecord[]):
     kind: isBootstrap ? "founding" : "takeover",
     by: acceptedLoss?.by ?? AUTOMATIC_REQUESTER,
     person: null,
-    why: acceptedLoss?.reason ?? (isBootstrap ? null : "the primary stopped renewing its lease"),
+    why: acceptedLoss?.reason ?? null,
     from,
     to,
     epoch,

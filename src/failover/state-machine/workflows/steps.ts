@@ -20,6 +20,8 @@ export const EPOCH_CHANGING_WORKFLOWS: ReadonlySet<WorkflowKind> = new Set([
 
 /** The requester of an automatic failover. */
 export const AUTOMATIC_REQUESTER = "trigger: automatic";
+/** The reason of the switchover that an agent requests before it stops. */
+export const AGENT_STOPPING = "the agent is stopping";
 
 export type WorkflowStep =
   /** Restores the newest backup as a standby that follows no primary. */
