@@ -2,7 +2,7 @@
 // random IDs. Both reach these only through `currentHost`, and time only through their clock, so that several can run in one
 // process (docs/adr/0091-deterministic-simulation.md).
 import { AsyncLocalStorage } from "node:async_hooks";
-import { appendFile, chmod, rename } from "node:fs/promises";
+import { appendFile, chmod, readdir, rename } from "node:fs/promises";
 import type { FastifyInstance } from "fastify";
 import { requestJson } from "../platform/protocols/http/client.ts";
 import { acceptsConnections } from "../platform/protocols/tcp/accepts-connections.ts";
@@ -31,6 +31,7 @@ export interface HostFiles {
   readonly appendFile: (path: string, text: string, options: { flush: true }) => Promise<void>;
   readonly makeDirectory: typeof makeDirectory;
   readonly listDirectory: typeof listDirectory;
+  readonly hasSymbolicLinks: (directory: string) => Promise<boolean>;
   readonly removeTree: typeof removeTree;
   readonly rename: (from: string, to: string) => Promise<void>;
   readonly chmod: (path: string, mode: number) => Promise<void>;
@@ -65,6 +66,10 @@ const systemHost: Host = {
   appendFile,
   makeDirectory,
   listDirectory,
+  hasSymbolicLinks: async (directory) =>
+    (await readdir(directory, { recursive: true, withFileTypes: true })).some((each) =>
+      each.isSymbolicLink(),
+    ),
   removeTree,
   rename,
   chmod,

@@ -149,6 +149,8 @@ export const historyEntrySchema = z.object({
   reallyLost: z.object({ transactions: z.int(), words: z.string() }).nullable(),
   /** Why `reallyLost` is null for a change of primary. */
   lossUnknownBecause: z.string().optional(),
+  /** After a synchronous failover, the commits in progress that only the former primary had. `lossUnknownBecause` explains them. */
+  unconfirmedTransactions: z.int().optional(),
   /** The unlogged tables that had rows and were not expendable. Absent if there were none. */
   emptiedTables: z.array(z.string()).readonly().optional(),
   /** The failover is known to have lost more than the RPO objective allows, and nobody has run `outlast review`. */
@@ -159,8 +161,17 @@ export type AgentHistoryEntry = z.infer<typeof historyEntrySchema>;
 
 export const lossReviewRequestSchema = z.object({ by: z.string().min(1), reason: z.string().min(1) });
 export type LossReviewRequest = z.infer<typeof lossReviewRequestSchema>;
-/** The epochs whose data loss the request has marked as reviewed. */
-export const lossReviewResponseSchema = z.object({ epochs: z.array(z.int()) });
+/** `path` is relative to the directory of the site's agent, and `removeAt` is RFC 3339. */
+export const savedDataRemovalSchema = z.object({ site: z.string(), path: z.string(), removeAt: z.string() });
+export type SavedDataRemoval = z.infer<typeof savedDataRemovalSchema>;
+export const lossReviewResponseSchema = z.object({
+  /** The epochs whose data loss the request has marked as reviewed. */
+  epochs: z.array(z.int()),
+  /** The saved data that this review or an earlier one covers. */
+  removals: z.array(savedDataRemovalSchema).default([]),
+  /** The sites that did not list their saved data. */
+  uncheckedSites: z.array(z.string()).default([]),
+});
 export type LossReviewResponse = z.infer<typeof lossReviewResponseSchema>;
 
 export const agentHistorySchema = z.object({ site: z.string(), items: z.array(historyEntrySchema) });

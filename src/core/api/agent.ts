@@ -305,6 +305,8 @@ export const agentStatusSchema = z.object({
   problems: z.array(siteProblemSchema).readonly().optional(),
   /** At the primary's site, the data losses that await 'outlast review'. They do not restrict any site. */
   unreviewedLosses: z.array(siteProblemSchema).readonly().optional(),
+  /** The saved data that 'outlast review' would cover, relative to the agent's directory. */
+  savedData: z.array(z.string()).readonly().optional(),
   /** This site's certificate, if it must be renewed by hand. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** How far this site is on the way from clear text to TLS. Absent in release 0.1.0. */

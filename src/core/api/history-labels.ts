@@ -30,8 +30,13 @@ export const actualLossLabel = ({
   kind,
   reallyLost,
   lossUnknownBecause,
-}: Pick<AgentHistoryEntry, "epoch" | "kind" | "reallyLost" | "lossUnknownBecause">): string | null =>
-  epoch === null || kind === "founding"
-    ? null
-    : (reallyLost?.words ??
-      (lossUnknownBecause === undefined ? "unknown" : `unknown: ${lossUnknownBecause}`));
+  unconfirmedTransactions,
+}: Pick<
+  AgentHistoryEntry,
+  "epoch" | "kind" | "reallyLost" | "lossUnknownBecause" | "unconfirmedTransactions"
+>): string | null => {
+  if (epoch === null || kind === "founding") return null;
+  if (reallyLost !== null) return reallyLost.words;
+  if (lossUnknownBecause === undefined) return "unknown";
+  return unconfirmedTransactions === undefined ? `unknown: ${lossUnknownBecause}` : lossUnknownBecause;
+};

@@ -74,7 +74,9 @@ async function show(options: Options): Promise<void> {
 
 export function build(): Command {
   return new Command("history")
-    .description("Show past failovers, switchovers, drains and refused requests, with their data loss")
+    .description(
+      "Show past failovers, switchovers, drains and refused requests, with their causes and data loss",
+    )
     .addOption(planOption("plan file with site addresses"))
     .addOption(outputOption(["text", "json", "yaml"]))
     .addOption(certificatesOption())

@@ -81,7 +81,8 @@ async function restoreTerm(
   if (term.phase !== "serving" || bootId === null || stored.bootId === null) return term;
   if (stored.bootId !== bootId)
     return withCause(term, "machine-restarted", `the machine of ${site} was restarted or replaced`, atMs);
-  return hasCause(term, "agent-stopped")
+  // The term had been interrupted already, so how a later agent ended explains nothing.
+  return hasCause(term, "agent-stopped") || hasCause(term, "machine-restarted")
     ? term
     : withCause(term, "agent-killed", `the agent of ${site} was killed, or crashed`, atMs);
 }

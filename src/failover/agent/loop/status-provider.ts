@@ -144,6 +144,7 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
       heldForMs: factAgesMs(ages, clock.nowMs()),
       clientPath: clientPath.status(),
       unreviewedLosses: workflows.unreviewedLosses().map(siteProblemJson),
+      savedData: workflows.savedData(),
     }),
     report,
     async announce() {

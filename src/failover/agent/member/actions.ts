@@ -24,6 +24,7 @@ import type { LogIntegrity } from "../standby/log-integrity.ts";
 import { type ColdSite, startColdSite } from "./cold-site.ts";
 import { discardMemberData, type WithdrawalAttempts, withdrawalAttempts } from "./discard-data.ts";
 import { type Rejoin, type RejoinOptions, startRejoin } from "../standby/rejoin.ts";
+import { DIVERGENT_DIRECTORY } from "../standby/saved-data.ts";
 import { noteUnreviewedWrites } from "../standby/unreviewed-writes.ts";
 import { type Reinitialiser, startReinitialiser } from "../standby/reinitialise.ts";
 import { startActionQueue } from "./action-queue.ts";
@@ -111,7 +112,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     requests,
     rejoin,
     isSuperseded,
-    divergentDirectory: join(options.dataDirectory, "divergent"),
+    divergentDirectory: join(options.dataDirectory, DIVERGENT_DIRECTORY),
     setAside: coldSite.setAside,
     alwaysSetsAside: !options.hasStandbys,
     noteDivergence,

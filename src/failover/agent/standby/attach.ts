@@ -67,6 +67,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       return requests.notYet(`this site has already moved to an epoch later than ${epoch}`);
     const startedAtMs = clock.nowMs();
     const { attached: previous, mayHaveDiscardedWrites } = metadataFile.current();
+    const logEnd = mayHaveDiscardedWrites ? undefined : options.state().member.logHistory.at(-1);
     async function record(attachment: Attachment): Promise<string> {
       const { how, what, copiedBytes = null } = attachment;
       const tookMs = Math.round(clock.nowMs() - startedAtMs);
@@ -75,7 +76,13 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       const mayHaveLostWrites =
         mayHaveDiscardedWrites || (kept.isUnchecked() && mayLackAcknowledgedWrites(options.state()));
       const previousEpoch = previous?.epoch ?? 0;
-      options.onFollows({ epoch, ...divergenceOf(attachment, mayHaveLostWrites), what, previousEpoch });
+      options.onFollows({
+        epoch,
+        ...divergenceOf(attachment, mayHaveLostWrites),
+        what,
+        previousEpoch,
+        ...(logEnd && { logEnd }),
+      });
       await metadataFile.update(() => ({
         following: { epoch, source: primary },
         attached: { epoch, source: primary, how, what, tookMs, copiedBytes },

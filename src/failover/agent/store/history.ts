@@ -5,6 +5,7 @@ import {
   failoverCauseSchema,
   type ForcedRecovery,
   forcedRecoverySchema,
+  savedDataRemovalSchema,
   timelineEventSchema,
 } from "../../../core/api/agent-workflows.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
@@ -72,11 +73,13 @@ const rejoinedSchema = z.object({
   divergent: z.number().nullable(),
   divergentMin: z.number().optional(),
   previousEpoch: z.int().optional(),
+  logEnd: z.object({ branch: z.int(), upTo: z.number() }).optional(),
   what: z.string(),
 });
 
 const reviewedSchema = z.object({
   epochs: z.array(z.int()),
+  removals: z.array(savedDataRemovalSchema).optional(),
   at: z.string(),
   by: z.string(),
   person: z.string().nullable(),
@@ -191,7 +194,7 @@ export function openFailoverHistoryStore(
     recordRejoin: (record, signal) =>
       writeOnce(REJOINED_PREFIX, `${sortableEpoch(record.epoch)}-${record.site}`, record, signal),
     recordReview: (record, signal) =>
-      writeOnce(REVIEWED_PREFIX, record.epochs.map(sortableEpoch).join("-"), record, signal),
+      writeOnce(REVIEWED_PREFIX, [...record.epochs.map(sortableEpoch), record.at].join("-"), record, signal),
   };
 }
 

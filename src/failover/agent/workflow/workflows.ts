@@ -21,7 +21,9 @@ import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
 import { type OperationRunnerOptions, startOperationRunner } from "../operations/operations.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { ReplayEstimate } from "../standby/replay-backlog.ts";
+import { type SavedData, startSavedData } from "../standby/saved-data.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
 import { switchoverObstacles, type WantedStandbys } from "./switchover-obstacles.ts";
 import { createUnfence } from "./unfence.ts";
@@ -76,6 +78,7 @@ export interface WorkflowServices {
   /** The estimated data loss of a failover, while there is no primary. */
   loss(): LossAssessment | null;
   readonly unreviewedLosses: LossReview["unreviewed"];
+  readonly savedData: SavedData["paths"];
   run(): Promise<void>;
 }
 
@@ -230,7 +233,21 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     return withLossReviews(entries, history.reviews, allowedLossMs(options.objectives));
   }
 
-  const lossReview = startLossReview({ ...options, history: readHistory });
+  const readReviews = async () => (await historyRecorder.read(signal))?.reviews ?? null;
+  const savedData = startSavedData({ ...options, readReviews });
+  const lossReview = startLossReview({
+    ...options,
+    history: readHistory,
+    readReviews,
+    savedData: async () =>
+      Object.fromEntries([
+        [site, savedData.paths()],
+        ...(await statuses()).map(({ peer, status }) => [
+          peer.name,
+          typeof status === "string" ? null : (status.savedData ?? null),
+        ]),
+      ]),
+  });
 
   return {
     tracker: startWorkflowTracker(workflowStore, decisions, signal),
@@ -243,6 +260,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     },
     loss: lossMonitor.latest,
     unreviewedLosses: lossReview.unreviewed,
+    savedData: savedData.paths,
     async run() {
       const context = {
         ...options,
@@ -285,6 +303,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
         lossMonitor.run(),
         operations.run(),
         lossReview.run(),
+        savedData.run(),
       ]);
     },
   };

@@ -1,7 +1,8 @@
 // Decides what a site's rejoins prove about the data loss of a failover. Pure.
 //
 // A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
-// rollback can look like a crash. The count is therefore a lower bound, and a count of 0 proves nothing by itself.
+// rollback can look like a crash. The count is therefore a lower bound, and after an expected loss a count of 0 also needs a log that
+// reaches the last position that the site published as the primary.
 import { formatPlural } from "../../../core/text/quantities.ts";
 import { describeUnprotected, splitUnprotected } from "../data-loss/failover-loss.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
@@ -10,6 +11,8 @@ export interface LossFinding {
   /** Divergent transactions, counted when the old primary or an unchecked voter rejoined. Null if unknown. */
   readonly reallyLost: { readonly transactions: number; readonly words: string } | null;
   readonly lossUnknownBecause?: string;
+  /** Divergent transactions that no standby was known to have confirmed. `lossUnknownBecause` explains them. */
+  readonly unconfirmedTransactions?: number;
 }
 
 /** An opened epoch, and the one that its previous primary led. The epochs between them were abandoned. */
@@ -83,6 +86,7 @@ export function actualLossOf(
   change: EpochChange,
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
+  publishedPosition?: number,
 ): LossFinding {
   const { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters, unprotected } = change;
   if (from === null) return unknownLoss("the previous primary was not recorded");
@@ -91,7 +95,7 @@ export function actualLossOf(
     // A commit that was never flushed, or a row that was never logged, is in no log.
     if (unprotected !== undefined) return unknownLoss(describeUnprotected(unprotected));
     return ahead === undefined
-      ? countedLoss(0, `none: ${evidence}`)
+      ? countedLoss(0, `no loss: ${evidence}`)
       : unknownLoss(
           `${ahead.site} had transactions that ${from} lacked, so ${from} may have been rolled back`,
         );
@@ -103,7 +107,7 @@ export function actualLossOf(
   const rejoin = rejoinAfter(rejoins, from, fromEpoch, epoch);
   if (rejoin === undefined)
     return unknownLoss(`no rejoin of ${from} is recorded, so its log has not been compared`);
-  const { divergent, divergentMin, hasGap, what } = rejoin;
+  const { divergent, divergentMin, hasGap, what, logEnd } = rejoin;
   // A workflow that began without loss may have been completed by a failover that accepted some.
   // A restarted voter may have lost what it had confirmed.
   const isLossExpected = !hasAllWrites || acceptedLoss !== null || restartedVoters !== undefined;
@@ -114,13 +118,18 @@ export function actualLossOf(
           divergentMin,
           `at least ${transactions} existed only on ${from}, and any of them may have been acknowledged to a client: ${what}`,
         )
-      : unknownLoss(
-          `${divergent === null || hasGap ? "at least " : ""}${transactions} existed only on ${from}. That is normal for commits in progress, which no client saw succeed. It is a loss only if a commit was cancelled or did not wait for a standby, or if the standby was rolled back`,
-        );
+      : {
+          ...unknownLoss(
+            `${divergent === null || hasGap ? "at least " : ""}${transactions} existed only on ${from}, waiting for a standby. No client saw such a commit succeed, unless it was cancelled or asked not to wait, or the standby was rolled back`,
+          ),
+          unconfirmedTransactions: divergentMin,
+        };
   if (hasGap) return unknownLoss(`the record of an earlier rejoin of ${from} is missing`);
   if (divergent === null)
     return unknownLoss(`the rejoin of ${from} could not count its divergent transactions: ${what}`);
-  return isLossExpected
+  const hasPublishedLog =
+    logEnd?.branch === fromEpoch && logEnd.upTo >= (publishedPosition ?? Number.POSITIVE_INFINITY);
+  return isLossExpected && !hasPublishedLog
     ? unknownLoss(
         `${from} had no divergent transaction, which proves nothing if a disk was restored from a snapshot`,
       )

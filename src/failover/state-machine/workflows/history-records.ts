@@ -1,5 +1,5 @@
 // Defines the records from which a workload's history is built (history.ts).
-import type { FailoverCause, TimelineEvent } from "../../../core/api/agent-workflows.ts";
+import type { FailoverCause, SavedDataRemoval, TimelineEvent } from "../../../core/api/agent-workflows.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 
 /** Written by the primary when it opens an epoch. */
@@ -58,13 +58,17 @@ export interface RejoinRecord {
   readonly divergentMin?: number | undefined;
   /** The epoch in which it had last rejoined, or 0. It shows whether an earlier record is missing. */
   readonly previousEpoch?: number | undefined;
+  /** Where its log ended before the rejoin. Absent if that is unknown. */
+  readonly logEnd?: { readonly branch: number; readonly upTo: number } | undefined;
   readonly what: string;
 }
 
 /** Written by the agent that receives `outlast review`. */
 export interface LossReviewRecord {
-  /** The epochs that began with the reviewed losses. Not empty. */
+  /** The epochs that began with the reviewed losses. */
   readonly epochs: readonly number[];
+  /** The saved data that the review covers. Either this or `epochs` is not empty. */
+  readonly removals?: readonly SavedDataRemoval[] | undefined;
   readonly at: string;
   readonly by: string;
   /** The name in the requester's certificate, if it has one. */

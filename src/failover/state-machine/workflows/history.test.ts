@@ -64,6 +64,22 @@ test("an epoch without a workflow is an automatic failover, whose divergent tran
   assert.equal(entries[1]?.predictedLoss?.ms, 0);
   assert.equal(entries[1]?.reallyLost, null);
   assert.match(entries[1]?.lossUnknownBecause ?? "", /^3 transactions existed only on paris.* cancelled/);
+  assert.equal(entries[1]?.unconfirmedTransactions, 3);
+});
+
+test("an asynchronous failover lost nothing if the old primary has its published log, and no divergent transaction", () => {
+  const estimate = { ...loss.estimate, lastKnown: { position: 1_020, ageMs: 700 } };
+  const lossWith = (logEnd: RejoinRecord["logEnd"]) =>
+    failoverHistory({
+      workflows: [
+        flow("1-a", "failover", { proofs: [{ what: "", by: "london", loss: { ...loss, estimate } }] }),
+      ],
+      openedEpochs: [opened(1, "paris", null), opened(2, "london", "paris")],
+      rejoins: [{ ...returned("paris", 2, 0), logEnd }],
+    })[1]?.reallyLost;
+  assert.match(lossWith({ branch: 1, upTo: 1_020 })?.words ?? "", /^no loss/);
+  for (const logEnd of [{ branch: 1, upTo: 1_019 }, { branch: 0, upTo: 2_000 }, undefined])
+    assert.equal(lossWith(logEnd), null);
 });
 
 test("a loss is 0 only if no site had a transaction that the new primary lacks, and an unknown one has a reason", () => {

@@ -205,8 +205,10 @@ function withRestartChecks(
       : describeRestartedVoters(openedEpoch.restartedVoters);
   const uncheckedLoss = { ms: null, bytes: null, words: `unknown: ${doubt}` };
   const isOwnCountMeaningful = isCounted || (entry.reallyLost?.transactions ?? 0) > 0;
+  // What a rolled-back site lacks may well have been confirmed.
+  const { unconfirmedTransactions: _doubtful, ...doubted } = entry;
   const checked = {
-    ...entry,
+    ...(isCounted && transactions === 0 ? entry : doubted),
     predictedLoss: entry.predictedLoss?.ms === 0 ? uncheckedLoss : entry.predictedLoss,
     steps: [...entry.steps, ...voterRejoins.map(rejoinStep)],
   };
@@ -352,7 +354,12 @@ function workflowEntry(
       ? { reallyLost: null }
       : hasUncleanHandover(proofs)
         ? unknownLoss(UNSAVED_STATE)
-        : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins)),
+        : actualLossOf(
+            openedEpoch,
+            isSwitchover || (loss?.complete ?? false),
+            rejoins,
+            loss?.estimate.lastKnown?.position,
+          )),
     steps: proofs.map(({ what, by }, index) => ({ step: steps[index]?.kind ?? "", what, by })),
   };
 }

@@ -1,5 +1,6 @@
-// Decides which failovers have lost more than the RPO objective allows and await an operator's review. Pure.
-import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";
+// Decides which failovers have lost more than the RPO objective allows and await an operator's review, and which saved data
+// a review allows to be removed. Pure.
+import type { AgentHistoryEntry, SavedDataRemoval } from "../../../core/api/agent-workflows.ts";
 import { failing, type Problem } from "../../../core/problem.ts";
 import type { LossReviewRecord } from "./history-records.ts";
 import { AUTOMATIC_REQUESTER } from "./steps.ts";
@@ -21,7 +22,32 @@ function isKnownLossBeyond(
   return epoch !== null && (emptiedTables !== undefined || (isKnown && !isWithin));
 }
 
-const reviewEntry = ({ epochs, at, by, person, reason }: LossReviewRecord): AgentHistoryEntry => ({
+export const describeRemoval = ({ site, path, removeAt }: SavedDataRemoval): string =>
+  `${site} removes ${path} from its agent's directory after ${removeAt}`;
+
+export const reviewedRemovals = (reviews: readonly LossReviewRecord[]): SavedDataRemoval[] =>
+  reviews.flatMap(({ removals = [] }) => removals);
+
+/** `now` is RFC 3339. */
+export const removablePaths = (
+  reviews: readonly LossReviewRecord[],
+  site: string,
+  now: string,
+): Set<string> =>
+  new Set(
+    reviewedRemovals(reviews).flatMap((removal) =>
+      removal.site === site && removal.removeAt <= now ? removal.path : [],
+    ),
+  );
+
+const reviewEntry = ({
+  epochs,
+  removals = [],
+  at,
+  by,
+  person,
+  reason,
+}: LossReviewRecord): AgentHistoryEntry => ({
   at,
   kind: "review",
   by,
@@ -31,10 +57,11 @@ const reviewEntry = ({ epochs, at, by, person, reason }: LossReviewRecord): Agen
   to: null,
   epoch: null,
   outcome: "done",
-  because: `reviewed the data loss of epoch ${epochs.join(", ")}`,
+  because:
+    epochs.length === 0 ? "reviewed saved data" : `reviewed the data loss of epoch ${epochs.join(", ")}`,
   predictedLoss: null,
   reallyLost: null,
-  steps: [],
+  steps: removals.map((removal) => ({ step: "prune", what: describeRemoval(removal), by: removal.site })),
 });
 
 /** Sets `needsReview`, and adds an entry for each review. Returns the entries oldest first. */

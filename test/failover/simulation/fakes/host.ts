@@ -51,6 +51,7 @@ function simulatedFiles({ machine, clock }: SimulatedProcess): HostFiles {
     listDirectory: async (path) => [
       ...new Set(pathsUnder(machine, path).map((each) => each.slice(path.length + 1).split("/")[0] ?? "")),
     ],
+    hasSymbolicLinks: async () => false,
     removeTree: async (path) => removeFiles(machine, path),
     rename: (from, to) =>
       write(from, () => {

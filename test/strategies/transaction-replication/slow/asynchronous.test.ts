@@ -77,8 +77,8 @@ for (const [allowedMs, name] of [
       assert.ok(counted >= run.lost, `${run.lost} acknowledged writes are gone, ${counted} were counted`);
       const refused = run.past.filter(({ outcome, by }) => outcome === "refused" && by === "ada");
       assert.equal(refused.length, run.refusals.length === 0 ? 0 : 1);
-      const by = allowedMs < 2_000 ? ["ada", "paris is under water"] : ["trigger: automatic", null];
-      assert.deepEqual([failover?.by, failover?.why], by);
+      assert.equal(failover?.by, allowedMs < 2_000 ? "ada" : "trigger: automatic");
+      assert.match(failover?.why ?? "", allowedMs < 2_000 ? /^paris is under water$/ : /\bparis\b/);
     });
 
     test("the status fails until a loss beyond the objective has been reviewed", () => {
