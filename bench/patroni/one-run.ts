@@ -181,7 +181,7 @@ const leads = (report: Roles[string] | undefined): boolean =>
   report?.state === "running" && (report.role === "primary" || report.role === "master");
 
 /** Waits until all other members are streaming and one is a synchronous standby, and returns the primary. */
-async function protectedPrimary(
+export async function protectedPrimary(
   sites: readonly LabHost[],
   roles: () => Promise<Roles>,
   signal: AbortSignal,

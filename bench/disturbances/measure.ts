@@ -1,0 +1,80 @@
+// Measures what clients see of one disturbance, and the CPU time of an idle cluster.
+import { fileURLToPath } from "node:url";
+import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
+import { until } from "../../test/support/until.ts";
+import { labProcesses } from "../recovery/lab-processes.ts";
+import type { WriterProgress, WriterReport } from "./client-role.ts";
+import type { Cluster } from "./clusters.ts";
+import { type Row, ROWS, type RowName } from "./rows.ts";
+import { siteProcesses } from "./site-processes.ts";
+
+export interface RowResult extends Omit<WriterReport, "acknowledgedAtMs"> {
+  /** The longest time without an acknowledged write. */
+  readonly writeGapMs: number;
+  /** What shows that the fault took effect. */
+  readonly evidence: string;
+}
+
+const CLIENT_ROLE = fileURLToPath(new URL("client-role.ts", import.meta.url));
+/** Patroni's loop_wait. The fault begins at a random point of that cycle, and a reaction can take a whole one. */
+const CYCLE_MS = 10_000;
+const WARM_UP_MS = 1_000;
+const STEADY_MS = 2_000;
+const WRITES_WITHIN_MS = 180_000;
+const POLL_MS = 250;
+const IDLE_SETTLE_MS = 10_000;
+const IDLE_MS = 2 * CYCLE_MS;
+
+/** `phase` is between 0 and 1. */
+export async function measureRow(cluster: Cluster, name: RowName, phase: number): Promise<RowResult> {
+  const { lab, sites, observer } = cluster;
+  const row: Row = ROWS[name];
+  const clients = labProcesses(lab, CLIENT_ROLE);
+  async function nextWrite(): Promise<void> {
+    const sinceMs = clock.nowMs();
+    const hasWritten = async () => {
+      // Until the new process prints, the last line is the report of the row before.
+      const atMs = (await clients.lastOutputOf<WriterProgress>(observer, "write"))?.acknowledgedAtMs;
+      return typeof atMs === "number" && atMs > sinceMs;
+    };
+    await until(`a write succeeds in the row ${name}`, WRITES_WITHIN_MS, hasWritten, POLL_MS);
+  }
+
+  const primary = await cluster.protectedPrimary();
+  await clients.beginRole(observer, "write", name, ...sites.map(({ address }) => address));
+  await nextWrite();
+  await clock.sleep(WARM_UP_MS + (row.endsPrimary ? phase * CYCLE_MS : 0));
+  const faultAtMs = clock.nowMs();
+  const evidence = await row.inject({ cluster, primary, clients });
+  await clock.sleep(row.endsPrimary ? STEADY_MS : CYCLE_MS);
+  await nextWrite();
+  await clock.sleep(STEADY_MS);
+  await nextWrite();
+  await lab.call("stopProcess", { host: observer.name, name: "write" });
+  await clients.ended(observer, "write");
+  const report = await clients.lastOutputOf<WriterReport>(observer, "write");
+  if (report === null) throw new Error("the clients printed no report");
+  const { acknowledgedAtMs, ...counts } = report;
+  if (row.endsPrimary && counts.resets < counts.sessions)
+    throw new Error(`the fault had no effect: a session survived the row ${name}`);
+  const gapsMs = acknowledgedAtMs.map((atMs, index) =>
+    atMs > faultAtMs ? atMs - (acknowledgedAtMs[index - 1] ?? atMs) : 0,
+  );
+  return { writeGapMs: Math.round(Math.max(...gapsMs)), ...counts, evidence };
+}
+
+/** Returns the mean of the sites, in percent of one core: the database, the store's member and their manager. */
+export async function measureIdleCpu(cluster: Cluster): Promise<number> {
+  const { lab, sites } = cluster;
+  async function totalTicks(): Promise<number> {
+    const processes = await Promise.all(sites.map((site) => siteProcesses(lab, site)));
+    return processes.flat().reduce((sum, { ticks }) => sum + ticks, 0);
+  }
+  await cluster.protectedPrimary();
+  return await cluster.unobserved(async () => {
+    await clock.sleep(IDLE_SETTLE_MS);
+    const before = await totalTicks();
+    await clock.sleep(IDLE_MS);
+    return Number(((((await totalTicks()) - before) * 1_000) / IDLE_MS / sites.length).toFixed(2));
+  });
+}
