@@ -103,6 +103,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     plan,
     decisions,
     problems,
+    reportCause: term.reportCause,
     clock,
     log,
     signal: stop.signal,

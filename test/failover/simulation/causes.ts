@@ -1,7 +1,7 @@
 // Checks the causes that the history gives for a change of primary against the faults that the run injected.
 import type { AgentHistoryEntry } from "../../../src/core/api/agent-workflows.ts";
 import type { PrimaryCauseKind } from "../../../src/failover/state-machine/history/primary-term.ts";
-import type { FaultName } from "./faults.ts";
+import { type FaultName, FILE_FAULTS } from "./faults.ts";
 import type { Opening } from "./oracle.ts";
 
 export interface FaultSpan {
@@ -37,7 +37,7 @@ const FAULTS_BY_CAUSE: Readonly<
 > = {
   "database-exited": { own: ["killed database", "failing disk"] },
   "cannot-commit": { own: ["paused database", "frozen machine", "slow disk", "failing disk"] },
-  "storage-failed": { own: ["failing disk"] },
+  "storage-failed": { own: ["failing disk", ...(Object.keys(FILE_FAULTS) as FaultName[])] },
   "agent-stopped": { own: ["restarted agent"] },
   "agent-killed": { own: ["killed agent"] },
   "machine-restarted": { own: ["power loss", "lost disk"] },

@@ -8,6 +8,7 @@ import type { Fence, FenceTimings } from "../../fence/contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
+import type { TermMonitor } from "../history/term-monitor.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
 import {
   type AgentMetadataFile,
@@ -59,6 +60,7 @@ export interface AgentContext extends SiteResources {
   readonly plan: FailoverPlan;
   readonly decisions: DecisionLoop;
   readonly problems: ProblemBoard;
+  readonly reportCause: TermMonitor["reportCause"];
   readonly clock: Clock;
   readonly log: Log;
   /** Aborts when the agent stops. */

@@ -49,5 +49,6 @@ export async function handOver(
   const state = decisions.state();
   if (servedEpoch(state) !== epoch || state.view?.control?.value.paused === true) return;
   log.error(`${cause}; switching over to ${target}`);
+  options.reportCause("storage-failed", `new clients could not work at ${options.site}: ${cause}`);
   decisions.dispatch({ kind: "release", successor: target });
 }
