@@ -1,5 +1,6 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: kills an idle asynchronous primary's server, then the next
 // primary's whole site, which returns. It prints what `outlast history` says after each step, and the output of a review.
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
 import { outlastCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
@@ -49,6 +50,9 @@ try {
   });
   const isObserved = ({ observations = [] }: AgentHistoryEntry) => observations.length === 2;
   const whileLost = await entryAfter(epoch, survivor, "both survivors have reported", isObserved);
+  // An idle primary may need no rewind, and then saves nothing itself.
+  await mkdir(join(directory, primary, "divergent"), { recursive: true });
+  await writeFile(join(directory, primary, "divergent/earlier.txt"), "");
   await agents.comeBack(primary);
   const isCounted = (entry: AgentHistoryEntry) =>
     hasCause(entry) && !/^no rejoin/.test(entry.lossUnknownBecause ?? "");
