@@ -33,11 +33,7 @@ export interface TermMonitorOptions
 
 export interface TermMonitor {
   observe(decision: DecisionRecord): void;
-  /**
-   * States why this primary stops renewing its lease, or releases it. `words` is a clause that names the site. A later renewal
-   * clears the cause, and after a release it is ignored.
-   */
-  reportCause(kind: PrimaryCauseKind, words: string): void;
+  readonly reportCause: AgentContext["reportCause"];
   /** Records that the agent is stopping on purpose. A restart to join another store follows a failover, and is no cause. */
   stop(isChangingStore: boolean): Promise<void>;
 }
@@ -93,6 +89,7 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
   const bootId = (await currentHost().readText("/proc/sys/kernel/random/boot_id"))?.trim() ?? null;
   const enqueue = serialQueue();
   let term = await restoreTerm(file, bootId, options);
+  let reportedTerm: PrimaryTerm | null = null;
   let savedText: string | null = null;
   let isSaveQueued = false;
 
@@ -164,9 +161,13 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
       if (fencedBecause !== null) reportCause("fenced", `${site} was ${fencedBecause}`);
       if (term !== null) update(advanceTerm(term, decision));
       const { view } = decision.state;
-      if (term?.phase === "replaced" && (view?.opened?.value.epoch ?? 0) > term.epoch) {
+      if (
+        term?.phase === "replaced" &&
+        term !== reportedTerm &&
+        (view?.opened?.value.epoch ?? 0) > term.epoch
+      ) {
         options.onEnded({ site, epoch: term.epoch, causes: plainCauses(term), silentMs: term.silentMs });
-        term = null;
+        reportedTerm = term;
       }
       const epoch = heldEpoch(decision.state);
       // A release that the store never got ends with the agent's process.

@@ -8,7 +8,7 @@ import type { Fence, FenceTimings } from "../../fence/contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
-import type { TermMonitor } from "../history/term-monitor.ts";
+import type { PrimaryCauseKind } from "../../state-machine/history/primary-term.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
 import {
   type AgentMetadataFile,
@@ -60,7 +60,11 @@ export interface AgentContext extends SiteResources {
   readonly plan: FailoverPlan;
   readonly decisions: DecisionLoop;
   readonly problems: ProblemBoard;
-  readonly reportCause: TermMonitor["reportCause"];
+  /**
+   * States why this primary stops renewing its lease, or releases it. `words` is a clause that names the site. A later renewal
+   * clears the cause, and after a release it is ignored.
+   */
+  readonly reportCause: (kind: PrimaryCauseKind, words: string) => void;
   readonly clock: Clock;
   readonly log: Log;
   /** Aborts when the agent stops. */

@@ -64,7 +64,7 @@ test("after a failover that accepted a loss, a reseed sets the data aside, but n
     const record = (epoch: number) => ({ epoch, acceptedLoss: epoch === lossyEpoch ? { by: "ada" } : null });
     const history = {
       spec: { name: "paris", members: [{ name: "london" }], memberDirectory: join(directory, "member") },
-      state: () => ({ view: { epoch: { value: record(4) } } }),
+      state: () => ({ member: { logHistory: [] }, view: { epoch: { value: record(4) } } }),
       readOpenedEpochs: async () => [record(2), record(3)],
     };
     return stepsOfFailedClone(false, false, history, failure);
@@ -82,7 +82,7 @@ test("a reseed sets the data aside if some commits did not wait for a standby, e
   const stepsWith = (view: object) =>
     stepsOfFailedClone(false, false, {
       spec: { name: "paris", members: [{ name: "london" }], memberDirectory: join(directory, "member") },
-      state: () => ({ view }),
+      state: () => ({ member: { logHistory: [] }, view }),
       readOpenedEpochs: async () => [],
     });
   const epoch = { epoch: 3, acceptedLoss: null };
@@ -248,7 +248,7 @@ async function stepsOfLateVoter({
     },
     state: () => ({
       site: "paris",
-      member: isLogIncomplete ? { logDoubt: "incomplete" } : {},
+      member: { logHistory: [], ...(isLogIncomplete && { logDoubt: "incomplete" }) },
       view: { epoch: { value: { epoch: 2, acceptedLoss: null, uncheckedVoters: { paris: 1 } } }, seals: {} },
     }),
     divergentDirectory: tmpdir(),

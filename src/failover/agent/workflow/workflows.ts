@@ -21,7 +21,6 @@ import { OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
 import { type OperationRunnerOptions, startOperationRunner } from "../operations/operations.ts";
-import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import { type SavedData, startSavedData } from "../standby/saved-data.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
