@@ -55,7 +55,7 @@ try {
   await writeFile(join(directory, primary, "divergent/earlier.txt"), "");
   await agents.comeBack(primary);
   const isCounted = (entry: AgentHistoryEntry) =>
-    hasCause(entry) && !/^no rejoin/.test(entry.lossUnknownBecause ?? "");
+    hasCause(entry) && entry.lossUnknownBecause?.startsWith("no rejoin") !== true;
   const afterReturn = await entryAfter(epoch, survivor, "the lost site has reported", isCounted);
 
   await until(
