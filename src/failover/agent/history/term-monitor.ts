@@ -34,8 +34,8 @@ export interface TermMonitorOptions
 export interface TermMonitor {
   observe(decision: DecisionRecord): void;
   readonly reportCause: AgentContext["reportCause"];
-  /** Records that the agent is stopping on purpose. A restart to join another store follows a failover, and is no cause. */
-  stop(isChangingStore: boolean): Promise<void>;
+  /** Records that the agent is stopping on purpose. It is no cause if the agent is replaced, for another store or another plan. */
+  stop(isReplaced: boolean): Promise<void>;
 }
 
 const storedTermSchema = z.object({
@@ -150,8 +150,9 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
     if (term?.phase === "serving") update(withCause(term, kind, words, clock.nowMs()));
   }
 
-  member.onExit((exit) => {
-    if (!signal.aborted) reportCause("database-exited", `the database at ${site} ${describeExit(exit)}`);
+  member.onExit((exit, wasStopped) => {
+    if (!signal.aborted && !wasStopped)
+      reportCause("database-exited", `the database at ${site} ${describeExit(exit)}`);
   });
 
   return {
@@ -174,8 +175,8 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
       if (epoch !== null && (epoch !== term?.epoch || term.phase !== "serving")) update(newTerm(epoch));
     },
     reportCause,
-    stop(isChangingStore) {
-      if (isChangingStore && term?.phase === "serving") term = { ...term, phase: "released" };
+    stop(isReplaced) {
+      if (isReplaced && term?.phase === "serving") term = { ...term, phase: "released" };
       reportCause("agent-stopped", `the agent of ${site} was stopped`);
       return enqueue(save);
     },

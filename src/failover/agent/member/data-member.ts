@@ -53,8 +53,8 @@ export interface DataMember extends AsyncDisposable {
   restart(graceMs: number): Promise<void>;
   /** Starts the engine and keeps it running. */
   start(): void;
-  /** Registers a callback for each exit of the engine. */
-  onExit(callback: (exit: SupervisedExit) => void): void;
+  /** Registers a callback for each exit of the engine. `wasStopped` means that `stop` has caused it. */
+  onExit(callback: (exit: SupervisedExit, wasStopped: boolean) => void): void;
   /** Stops the engine until `start` is called. It is killed if it does not shut down cleanly within `graceMs`. */
   stop(graceMs: number): Promise<void>;
   /** Ends the supervision, and returns the process, which keeps running. */
@@ -85,7 +85,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   let running: SupervisedProcess | null = options.inherited ?? (await launcher.attach());
   const detached = Promise.withResolvers<null>();
   let processIdentity = running === null ? null : await identifyProcess(running.pid);
-  const exitCallbacks: ((exit: SupervisedExit) => void)[] = [];
+  const exitCallbacks: Parameters<DataMember["onExit"]>[0][] = [];
   let failedStarts = 0;
   let hasResponded = false;
   /** Why the last process exited before responding. Null if it did respond, or was stopped deliberately. */
@@ -128,7 +128,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       const { code, signal } = exit;
       running = null;
       processIdentity = null;
-      for (const callback of exitCallbacks) callback({ code, signal });
+      for (const callback of exitCallbacks) callback(exit, !shouldRun);
       log.emit({ event: "member-exited", member: spec.name, code, signal });
       failedStarts = hasResponded ? 0 : failedStarts + 1;
       if (shouldRun) lastOutput = await launcher.lastOutput();
