@@ -55,18 +55,20 @@ export async function isRemovedSite(directory: string): Promise<boolean> {
   return recordSchema.safeParse(parseJsonOrNull(text ?? "")).data?.isRemoved === true;
 }
 
-const installationSchema = z.object({ workload: z.string(), dataDirectory: z.string().nullish() });
+const installationSchema = z.object({ workload: z.string(), dataFolder: z.string().nullable() });
+
+/** Returns the directory of the machine's agent, or else of its balancer, from the text of the installation record. */
+export function serviceDirectoryOf(installRecordText: string): string | null {
+  const { data } = installationSchema.safeParse(parseJsonOrNull(installRecordText));
+  return data === undefined ? null : (data.dataFolder ?? installedBalancerDirectory(data.workload));
+}
 
 /** Returns the record of this machine's agent or gateway, or null if it has none that this user may read. */
 export async function readInstalledRecord(planText: string): Promise<AppliedPlanRecord | null> {
   const read = (path: string) => readText(path).catch(ifMissingOrForbidden(null));
-  const installation = installationSchema.safeParse(
-    parseJsonOrNull((await read(INSTALL_RECORD_FILE)) ?? ""),
-  ).data;
-  if (installation === undefined) return null;
-  const file = appliedPlanFile(
-    installation.dataDirectory ?? installedBalancerDirectory(installation.workload),
-  );
+  const directory = serviceDirectoryOf((await read(INSTALL_RECORD_FILE)) ?? "");
+  if (directory === null) return null;
+  const file = appliedPlanFile(directory);
   return parseAppliedPlan(await read(file), file, planText);
 }
 
