@@ -135,8 +135,10 @@ export async function readPlanText(path: string): Promise<string> {
 }
 
 /** Like `readPlanText`, but the installed plan has the settings that `outlast apply` has given this machine. */
-export const readRunningPlanText = async (path: string): Promise<string> =>
-  await asRunning(path, await readPlanText(path));
+export const readRunningPlanText = async (
+  path: string,
+  onUnreadable: (message: string) => void = printWarning,
+): Promise<string> => await asRunning(path, await readPlanText(path), onUnreadable);
 
 /**
  * Parses a plan for servers as `install` does: `databases` and `certificates` default to the values in this machine's installed

@@ -130,6 +130,8 @@ export interface SiteAgentOptions {
   readonly planFile?: PlanFile | undefined;
   /** The agent that has run the previous plan in this process. */
   readonly predecessor?: Predecessor | undefined;
+  /** The site is being added to a running cluster, so its store member joins as a learner. */
+  readonly isAddedSite?: boolean;
   /** Defects for positive controls. */
   readonly unsafeNoFsync: boolean;
   readonly unsafeClockSkewMs?: number;

@@ -2,10 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Plan } from "../../src/core/plan/plan.ts";
-import type { RoutineOperation } from "../../src/failover/state-machine/operations/operation.ts";
+import {
+  type RoutineOperation,
+  withOperationFailure,
+} from "../../src/failover/state-machine/operations/operation.ts";
 import {
   decidePlanAdoption,
   mustAwaitRollout,
+  planForNewSite,
   planRollout,
   type RolloutInputs,
   storedPlanAfter,
@@ -113,6 +117,9 @@ test("a change that would cost the quorum or stop commits is refused", () => {
     [decide(planOf("ab", { trigger: "human" }), planOf("abc")), /two-site plan needs 'outlast install'/],
     [decide(planOf("abc"), planOf("ade")), /only 1 of the 1 sites that stay/],
     [decide(planOf("abcde"), planOf("abcd"), "cd"), /lose its quorum/],
+    [decide(planOf("abcd"), planOf("abc"), "c"), /lose its quorum/],
+    [decide(planOf("abcd"), planOf("abef")), /lose its quorum/],
+    [decide(planOf("abcdef"), planOf("abc")), /lose its quorum/],
     [decide(planOf("abc"), planOf("abcd"), "c"), /c does not answer/],
     [decide(planOf("abc"), planOf("abc", { acknowledgements: 2 }), "c"), /commits would stop/],
     [decide(planOf("abc", {}, withWitness), planOf("adc", {}, withWitness)), /commits would stop/],
@@ -159,7 +166,7 @@ test("a removed site stays barred, a new one until its admission, and each site 
     );
   assert.deepEqual(adoptions(operationAt(planned, "evict")), ["wait", "wait", "leave", "wait"]);
   assert.deepEqual(adoptions(operationAt(planned, "adopt")), ["adopt", "wait", "leave", "adopt"]);
-  assert.deepEqual(adoptions(null), ["catch-up", "catch-up", "leave", "keep"]);
+  assert.deepEqual(adoptions(null), ["catch-up", "catch-up", "leave", "ask-peers"]);
 });
 
 test("the next rollout completes one that has stopped", () => {
@@ -207,4 +214,26 @@ test("the status reports the site whose plan is older than another's, or else di
   assert.deepEqual(differing([1, "x"], [1, "x"], [1, "x"]), []);
   assert.deepEqual(differing([1, "y"], [1, "x"], [1, "x"]), ["a"]);
   assert.deepEqual(differing([2, "y"], [1, "x"], [2, "y"]), ["b"]);
+});
+
+test("a site that is down can be removed, as can sites that have failed to join", () => {
+  assert.match(stepsOf(decide(planOf("abcd"), planOf("abc"), "d")), /evict a/);
+  const { rollout = null } = operationAt(decide(planOf("abc"), planOf("abcdef")), "join");
+  assert.match(stepsOf(decide(planOf("abcdef"), planOf("abc"), "def", { unfinished: rollout })), /evict a/);
+});
+
+test("a failure while the plan is stored does not claim that nothing was changed", () => {
+  const messageAt = (step: string) =>
+    withOperationFailure(operationAt(decide(planOf("abc"), planOf("bcd")), step), "failed").endedBecause;
+  assert.deepEqual(["validate", "commit"].map(messageAt), ["failed; nothing was changed", "failed"]);
+});
+
+test("a newly installed site keeps its settings only if the store or a peer has the same", () => {
+  const applied = (revision: number, mtbf: string) => ({ revision, settings: { mtbf } });
+  const taken = (mtbf: string, ...published: ReturnType<typeof applied>[]) =>
+    planForNewSite({ mtbf }, applied(2, "stored"), published)?.settings["mtbf"];
+  assert.equal(taken("stored"), "stored");
+  assert.equal(taken("installed", applied(2, "stored"), applied(2, "installed")), "installed");
+  assert.equal(taken("stale", applied(1, "stale"), applied(2, "installed")), "installed");
+  assert.equal(taken("stale", applied(1, "stale")), undefined);
 });

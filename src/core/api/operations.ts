@@ -90,6 +90,7 @@ export const planPreviewSchema = z.object({
         /** The newest revision that any site or the store has. */
         revision: z.int(),
         effects: z.array(z.string()),
+        added: z.array(z.string()),
         /** An earlier rollout has ended before its last step. */
         isUnfinished: z.boolean(),
       }),

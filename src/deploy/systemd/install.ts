@@ -2,7 +2,7 @@
 import { isExternalLocation } from "../../core/backup.ts";
 import { dirname, resolve } from "node:path";
 import { stat } from "node:fs/promises";
-import { usageError, type OutlastError } from "../../core/outcome.ts";
+import { refusalError, usageError, type OutlastError } from "../../core/outcome.ts";
 import { hasSingleVoter, hasWorkload, type Plan, type RoutingPlan, siteOf } from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { textTable } from "../../core/text/text-table.ts";
@@ -57,6 +57,7 @@ import { nodeDirectoryForService, type ServiceCommand, servicePath } from "./uni
 import { strategyOf } from "../../strategies/table.ts";
 import { memberDirectoryOf } from "../../engines/postgresql/adoption/adopt.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
+import { installRefusal } from "../../plan/applied/plan-file.ts";
 import { readInstalledRecord, withAppliedPlan } from "../../plan/applied/record.ts";
 import { differingKeys, planSettingsOf } from "../../plan/applied/settings.ts";
 
@@ -135,6 +136,7 @@ async function install(
       "--user",
       "omit --user; the services of this site run as root",
     );
+  const appliedKeys = await keysKeptAsApplied(planText, options.file, print);
   const secretFile = plan.eastWest?.secretFile;
   const derivesSecret =
     secretFile !== undefined && tunnelSecret !== null && (await fileSize(secretFile)) === null;
@@ -192,7 +194,6 @@ async function install(
       print(`  ${createsToken ? "create" : "store"} the join token in ${CERTIFICATES_DIRECTORY}`);
     if (derivesSecret) print(`  write ${secretFile}, derived from the join token`);
   }
-  const appliedKeys = await keysKeptAsApplied(planText);
   if (appliedKeys.length > 0)
     print(
       `This machine keeps the values that 'outlast apply' has given ${appliedKeys.join(", ")}. Update the file, or apply it to undo that change.`,
@@ -229,9 +230,23 @@ async function install(
   printNextSteps(desired, changes, machine.services !== null, print);
 }
 
-/** The keys that a file has as they were before `outlast apply` changed them. */
-async function keysKeptAsApplied(planText: string): Promise<string[]> {
-  const running = withAppliedPlan(planText, await readInstalledRecord(planText));
+/** The keys that a file has as they were before `outlast apply` changed them. Throws PLAN_REFUSED (exit 4). */
+async function keysKeptAsApplied(
+  planText: string,
+  file: string,
+  print: (line: string) => void,
+): Promise<string[]> {
+  const record = await readInstalledRecord(planText, (message) => print(`warning: ${message}`));
+  if (record === null || record.isRemoved === true) return [];
+  const refusal = installRefusal(planText, record);
+  if (refusal !== null)
+    throw refusalError(
+      "PLAN_REFUSED",
+      refusal,
+      file,
+      "bring the file up to date with the applied plan, or run 'outlast apply' with it first",
+    );
+  const running = withAppliedPlan(planText, record);
   return differingKeys(planSettingsOf(running), planSettingsOf(planText)).map((key) => `spec.${key}`);
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { gatewayMemberName, hostMemberName } from "../../core/plan/east-west.ts";
 import {
   INSTALL_RECORD_FILE,
+  INSTALLED_CACHE_DIRECTORY,
   INSTALLED_PLAN_FILE,
   INSTALLED_STATE_DIRECTORY as STATE,
 } from "../../platform/runtime/directories.ts";
@@ -41,7 +42,7 @@ export const INSTALL_PATHS = {
   /** Has one such record for each timer. */
   timers: join(STATE, "timers"),
   /** Holds engines and tools that the distribution lacks. It is also the system user's home directory. */
-  cache: "/var/cache/outlast",
+  cache: INSTALLED_CACHE_DIRECTORY,
 } as const;
 
 /** Includes the workload's name, so that data left by an earlier workload is never mistaken for this one's. */

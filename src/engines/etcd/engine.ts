@@ -36,6 +36,8 @@ export interface EtcdOptions extends EtcdProvisionOptions {
   readonly peers?: readonly EtcdPeer[];
   /** Until a majority of this many sites vote, a new member joins as a learner, which `leadership` can then promote. */
   readonly siteCount?: number;
+  /** The member joins as a learner in any case, because its peer port may be unreachable. Release 0.1.0 promotes none. */
+  readonly joinsAsLearner?: boolean;
   /** A follower that lags behind the log has no quorum. A workload's members are checked by commit probes instead. */
   readonly checksCatchUp?: boolean;
   /** For tests: a small quota that is quickly reached. */
@@ -43,7 +45,8 @@ export interface EtcdOptions extends EtcdProvisionOptions {
 }
 
 export function etcdEngine(options: EtcdOptions): Engine {
-  const { clock = systemClock, ports = ETCD_PORTS, siteCount, quotaBytes } = options;
+  const { clock = systemClock, ports = ETCD_PORTS, quotaBytes } = options;
+  const siteCount = options.joinsAsLearner === true ? Infinity : options.siteCount;
   return {
     kind: "etcd",
     provision: async (version, signal, dataFolder) =>

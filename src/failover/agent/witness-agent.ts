@@ -47,6 +47,7 @@ export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   | "drills"
   | "planFile"
   | "predecessor"
+  | "isAddedSite"
   | "clock"
   | "log"
 >;

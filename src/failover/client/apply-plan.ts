@@ -87,11 +87,10 @@ export async function proposePlan(session: AgentSession, plan: Plan, text: strin
     const carryOut = () => followOperation(informed, { ...rollout.running, proofs: [] });
     return { lines: ["This plan is already being applied."], isRunning: true, carryOut };
   }
-  const { effects, isUnfinished, revision } = rollout;
+  const { effects, isUnfinished, revision, added } = rollout;
   const changes = describeChanges(previews);
   const isNeeded = changes.length > 0 || isUnfinished;
-  const isNew = (name: string) => effects.some((effect) => effect.startsWith(`${name} joins`));
-  const silent = answers.filter((answer) => answer.preview === null && !isNew(answer.site));
+  const silent = answers.filter((answer) => answer.preview === null && !added.includes(answer.site));
   return {
     lines: [
       ...changes,

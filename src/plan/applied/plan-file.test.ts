@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { checkPlan } from "../load.ts";
-import { localChangeRefusal, openPlanFile } from "./plan-file.ts";
+import { installRefusal, localChangeRefusal, openPlanFile } from "./plan-file.ts";
+import { appliedPlanFile, readInstalledRecord } from "./record.ts";
 import { describeSettingsChange, planSettingsOf } from "./settings.ts";
 
 const PLAN = `apiVersion: outlast.dev/v1alpha1
@@ -48,7 +49,7 @@ function machine(context: TestContext) {
     const { objectives, strategy } = (await start()).current().plan;
     return [objectives[0]?.recoveryTimeMs, strategy.trigger];
   };
-  return { install, start, running };
+  return { directory, install, start, running };
 }
 
 test("the difference names each changed key, and list items by their names", () => {
@@ -127,4 +128,75 @@ test("a removed site does not start again", async (context) => {
   const { start } = machine(context);
   await (await start()).adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "leave");
   await assert.rejects(start(), { exitCode: 4, message: /has removed this site from shop/ });
+});
+
+test("an applied value outlasts one that was installed earlier without a restart", async (context) => {
+  const { install, start, running } = machine(context);
+  const file = await start();
+  await file.keep(0);
+  install(withManualTrigger(PLAN.replace("rto: 30s", "rto: 90s")));
+  await file.adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "catch-up");
+  await file.keep(1);
+  assert.deepEqual(await running(), [60_000, "human"]);
+});
+
+test("an installation is refused if it undoes a change of the sites, or is invalid with the applied values", () => {
+  const links = ["paris", "frankfurt", "london"].map(
+    (site) => `    - { between: [oslo, ${site}], roundTrip: 20ms }\n`,
+  );
+  const larger = PLAN.replace(
+    "  links:\n",
+    `    - { name: oslo, region: far, address: 192.0.2.4 }\n  links:\n${links.join("")}`,
+  );
+  const refusal = (before: string, applied: string, text: string) =>
+    installRefusal(text, {
+      version: 1,
+      workload: "shop",
+      revision: 1,
+      installed: planSettingsOf(before),
+      settings: planSettingsOf(applied),
+    });
+  const moved = (text: string) => text.replace("region: north", "region: britain");
+  for (const text of [PLAN, SLOWER, moved(larger)]) assert.equal(refusal(PLAN, larger, text), null);
+  assert.match(refusal(PLAN, larger, PLAN.replace("14ms", "15ms")) ?? "", /not valid.*oslo/);
+  assert.match(refusal(PLAN, larger, moved(PLAN)) ?? "", /would undo .* oslo/);
+  assert.match(refusal(larger, PLAN, moved(larger)) ?? "", /would undo .* oslo/);
+});
+
+/** Returns a function that reads the record as a command does, and returns the warnings. */
+function commandOn(directory: string) {
+  const paths = { installRecord: join(directory, "install.json"), cache: directory };
+  writeFileSync(paths.installRecord, JSON.stringify({ workload: "shop", dataFolder: directory }));
+  return async () => {
+    const warnings: string[] = [];
+    assert.equal(await readInstalledRecord(PLAN, (message) => warnings.push(message), paths), null);
+    return warnings.join("\n");
+  };
+}
+
+test("a command warns and goes on if the record is damaged or cannot be read", async (context) => {
+  const { directory } = machine(context);
+  const [warnings, file] = [commandOn(directory), appliedPlanFile(directory)];
+  assert.equal(await warnings(), "");
+  writeFileSync(file, "{");
+  assert.match(await warnings(), /may lack .* is damaged/);
+  rmSync(file);
+  mkdirSync(file);
+  assert.match(await warnings(), /^cannot read .*applied-plan\.json/);
+});
+
+test("a user who may not read the record is warned only if a plan has been applied", async (context) => {
+  const { directory, start } = machine(context);
+  const read = commandOn(directory);
+  await (await start()).keep(0);
+  chmodSync(appliedPlanFile(directory), 0);
+  chmodSync(directory, 0o755);
+  async function warnings(): Promise<string> {
+    if (process.geteuid?.() !== 0) return await read();
+    process.seteuid?.("nobody");
+    return await read().finally(() => process.seteuid?.(0));
+  }
+  assert.equal(await warnings(), "");
+  writeFileSync(join(directory, "plan-applied"), "");
+  assert.match(await warnings(), /permission denied/i);
 });

@@ -12,18 +12,27 @@ import {
 } from "../../failover/agent/plan/contract.ts";
 import { currentHost } from "../../failover/host.ts";
 import { OWNER_ONLY } from "../../platform/runtime/files/files.ts";
+import { isMap } from "../../platform/yaml/fields.ts";
 import { statedValues, withCreationValues } from "../creation-defaults.ts";
 import { documentOf } from "../format.ts";
 import { type PinnedPlan, type PinningRuntime, pinPlan } from "../hosts/pinned-plan.ts";
 import { checkPlan, readPlanText } from "../load.ts";
 import { parsePlan } from "../parse.ts";
-import { appliedPlanFile, type AppliedPlanRecord, parseAppliedPlan, withAppliedPlan } from "./record.ts";
+import {
+  appliedPlanFile,
+  type AppliedPlanRecord,
+  isInstalledPlan,
+  parseAppliedPlan,
+  updateAppliedMarker,
+  withAppliedPlan,
+} from "./record.ts";
 import {
   APPLIED_KEYS,
   describeSettingsChange,
   differingKeys,
   isSameValue,
   planSettingsOf,
+  settingsFrom,
   valueChanges,
   withPlanSettings,
 } from "./settings.ts";
@@ -34,6 +43,8 @@ export interface PlanFileOptions {
   readonly readInstalled: () => Promise<string>;
   /** Validates a plan, and resolves its host names. Throws OutlastError. */
   readonly load: (text: string) => Promise<PinnedPlan>;
+  /** Called with the record that the service starts with, and with each later one. */
+  readonly onRecord?: ((record: AppliedPlanRecord) => Promise<void>) | undefined;
 }
 
 export interface PinnedPlanFile extends PlanFile {
@@ -75,16 +86,40 @@ export function localChangeRefusal(installedText: string, text: string): string 
     : `a change to ${keys.join(", ")} needs 'outlast install' on each machine, and then 'systemctl reload outlast-agent': 'apply' changes no program, path, secret, port or unit`;
 }
 
+/** Returns why a machine with this record must not install the plan in `text`, or null. */
+export function installRefusal(text: string, record: AppliedPlanRecord): string | null {
+  const merged = withAppliedPlan(text, record);
+  const membersOf = ({ sites }: PlanSettings) =>
+    (Array.isArray(sites) ? sites : [])
+      .filter(isMap)
+      .map(({ name, address }) => [name, address].join(" at "));
+  const before = membersOf(record.installed);
+  const applied = membersOf(record.settings);
+  const after = membersOf(planSettingsOf(merged));
+  const undone = [...applied, ...after].filter(
+    (site) =>
+      after.includes(site) === before.includes(site) && after.includes(site) !== applied.includes(site),
+  );
+  if (undone.length > 0)
+    return `this file would undo what 'outlast apply' has changed for ${undone.join(", ")}`;
+  const plan = merged === text ? null : parse(merged);
+  return plan !== null && "refused" in plan
+    ? `with the values that 'outlast apply' has set, ${plan.refused}`
+    : null;
+}
+
 /** Throws what `load` throws, and REMOVED_FROM_PLAN (exit 4). */
 export async function openPlanFile({
   directory,
   readInstalled,
   load,
+  onRecord,
 }: PlanFileOptions): Promise<PinnedPlanFile> {
   const file = appliedPlanFile(directory);
   const startText = await readInstalled();
   let record = parseAppliedPlan(await currentHost().readText(file), file, startText);
   if (record?.isRemoved === true) throw removedError("this site", record.workload);
+  if (record !== null) await onRecord?.(record);
 
   async function loadWith(settings: PlanSettings): Promise<Omit<RunningPlan, "revision"> & PinnedPlan> {
     const pinned = await load(withPlanSettings(startText, settings));
@@ -103,7 +138,6 @@ export async function openPlanFile({
 
   let current = await loadWith(planSettingsOf(withAppliedPlan(startText, record)));
   let installed = planSettingsOf(startText);
-  if (record !== null && isSameValue(installed, record.installed)) installed = record.installed;
   const recordOf = (revision: number, settings: PlanSettings): AppliedPlanRecord => ({
     version: 1,
     workload: current.plan.name,
@@ -113,10 +147,11 @@ export async function openPlanFile({
   });
 
   async function write(next: AppliedPlanRecord): Promise<void> {
-    if (next.revision === record?.revision && next.installed === record.installed && !next.isRemoved) return;
+    if (isSameValue(next, record)) return;
     await currentHost().makeDirectory(directory);
     await currentHost().writeFileAtomic(file, `${JSON.stringify(next)}\n`, OWNER_ONLY);
     record = next;
+    await onRecord?.(next);
   }
 
   return {
@@ -145,8 +180,11 @@ export async function openPlanFile({
       const kept = Object.fromEntries(edited.map((key) => [key, installed[key]]));
       const loaded = await tryLoading({ ...settings, ...kept });
       if ("refused" in loaded && mode !== "leave") return loaded;
-      if (mode !== "catch-up") installed = planSettingsOf(await readInstalled());
       const next = "refused" in loaded ? current : loaded;
+      // For these keys, the applied value is later than one that was installed since the service started.
+      const overridden = mode === "catch-up" ? differingKeys(next.settings, current.settings) : APPLIED_KEYS;
+      const onDisk = planSettingsOf(await readInstalled());
+      installed = settingsFrom((key) => (overridden.includes(key) ? onDisk : installed)[key]);
       await write({ ...recordOf(revision, next.settings), ...(mode === "leave" && { isRemoved: true }) });
       current = next;
       return null;
@@ -164,4 +202,5 @@ export const openServicePlan = (
     directory,
     readInstalled: () => readPlanText(path),
     load: async (text) => await pinPlan((await checkPlan(path, text)).plan, path, directory, runtime),
+    onRecord: isInstalledPlan(path) ? updateAppliedMarker : undefined,
   });

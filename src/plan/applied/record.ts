@@ -3,15 +3,27 @@
 import { join, resolve } from "node:path";
 import * as z from "zod";
 import { appliedPlanSchema, planSettingsSchema } from "../../core/api/applied-plan.ts";
-import { definiteError } from "../../core/outcome.ts";
+import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import {
   INSTALL_RECORD_FILE,
+  INSTALLED_CACHE_DIRECTORY,
   INSTALLED_PLAN_FILE,
   installedBalancerDirectory,
 } from "../../platform/runtime/directories.ts";
-import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
-import { readText } from "../../platform/runtime/files/files.ts";
+import { errorMessage } from "../../platform/runtime/error-message.ts";
+import {
+  ifMissing,
+  ifMissingOrForbidden,
+  ifNotWritable,
+} from "../../platform/runtime/files/expected-errors.ts";
+import {
+  fileSize,
+  OWNER_ONLY,
+  readText,
+  removeTree,
+  writeFileAtomic,
+} from "../../platform/runtime/files/files.ts";
 import { statedValues } from "../creation-defaults.ts";
 import { mergeSettings, planSettingsOf, withPlanSettings } from "./settings.ts";
 
@@ -63,17 +75,50 @@ export function serviceDirectoryOf(installRecordText: string): string | null {
   return data === undefined ? null : (data.dataFolder ?? installedBalancerDirectory(data.workload));
 }
 
-/** Returns the record of this machine's agent or gateway, or null if it has none that this user may read. */
-export async function readInstalledRecord(planText: string): Promise<AppliedPlanRecord | null> {
-  const read = (path: string) => readText(path).catch(ifMissingOrForbidden(null));
-  const directory = serviceDirectoryOf((await read(INSTALL_RECORD_FILE)) ?? "");
-  if (directory === null) return null;
-  const file = appliedPlanFile(directory);
-  return parseAppliedPlan(await read(file), file, planText);
+const MACHINE_PATHS = { installRecord: INSTALL_RECORD_FILE, cache: INSTALLED_CACHE_DIRECTORY };
+const markerFile = (cache: string): string => join(cache, "plan-applied");
+
+/** An empty file shows the users who may not read the record that a plan has been applied. */
+export async function updateAppliedMarker({ revision }: AppliedPlanRecord): Promise<void> {
+  const file = markerFile(MACHINE_PATHS.cache);
+  await (revision > 0 ? writeFileAtomic(file, "", OWNER_ONLY) : removeTree(file)).catch(
+    ifNotWritable(undefined),
+  );
 }
 
+/**
+ * Returns the record of this machine's agent or gateway, or null if it has none. If the record is unreadable, this calls
+ * `onUnreadable` and returns null, because commands must work while the agent's disk fails.
+ */
+export async function readInstalledRecord(
+  planText: string,
+  onUnreadable: (message: string) => void,
+  { installRecord, cache } = MACHINE_PATHS,
+): Promise<AppliedPlanRecord | null> {
+  let file = installRecord;
+  try {
+    const text = await readText(installRecord).catch(ifMissingOrForbidden(null));
+    const directory = serviceDirectoryOf(text ?? "");
+    if (directory === null) return null;
+    file = appliedPlanFile(directory);
+    const isApplied = (await fileSize(markerFile(cache)).catch(ifMissingOrForbidden(null))) !== null;
+    const recordText = await readText(file).catch((isApplied ? ifMissing : ifMissingOrForbidden)(null));
+    return parseAppliedPlan(recordText, file, planText);
+  } catch (cause) {
+    const reason = cause instanceof OutlastError ? cause.failure.what : errorMessage(cause);
+    onUnreadable(`cannot read ${file}, so the plan may lack what 'outlast apply' has changed: ${reason}`);
+    return null;
+  }
+}
+
+export const isInstalledPlan = (path: string): boolean => resolve(path) === INSTALLED_PLAN_FILE;
+
 /** The installed plan stands for the one that the machine runs. Any other file is taken as it is. */
-export const asRunning = async (path: string, planText: string): Promise<string> =>
-  resolve(path) === INSTALLED_PLAN_FILE
-    ? withAppliedPlan(planText, await readInstalledRecord(planText))
+export const asRunning = async (
+  path: string,
+  planText: string,
+  onUnreadable: (message: string) => void,
+): Promise<string> =>
+  isInstalledPlan(path)
+    ? withAppliedPlan(planText, await readInstalledRecord(planText, onUnreadable))
     : planText;

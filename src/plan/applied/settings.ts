@@ -25,7 +25,7 @@ const NEUTRAL_MAPS = ["dns", "health"];
 export const isSameValue = (a: unknown, b: unknown): boolean =>
   canonicalJson(a ?? null) === canonicalJson(b ?? null);
 
-const settingsFrom = (valueOf: (key: string) => unknown): PlanSettings =>
+export const settingsFrom = (valueOf: (key: string) => unknown): PlanSettings =>
   Object.fromEntries(APPLIED_KEYS.map((key) => [key, valueOf(key)]).filter(([, value]) => value != null));
 
 export function planSettingsOf(text: string): PlanSettings {

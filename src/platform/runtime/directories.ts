@@ -58,6 +58,7 @@ export const driverEnvironment = () => ({
 
 export const INSTALLED_PLAN_FILE = "/etc/outlast/plan.yaml";
 export const INSTALLED_STATE_DIRECTORY = "/var/lib/outlast";
+export const INSTALLED_CACHE_DIRECTORY = "/var/cache/outlast";
 export const INSTALL_RECORD_FILE = `${INSTALLED_STATE_DIRECTORY}/installed.json`;
 export const installedBalancerDirectory = (workload: string): string =>
   `${INSTALLED_STATE_DIRECTORY}/balancer/${workload}`;

@@ -104,7 +104,8 @@ async function storeParts(
     dataDirectory,
     log,
     clock,
-  }: Pick<WitnessAgentOptions, "plan" | "site" | "dataDirectory" | "log" | "clock">,
+    isAddedSite = false,
+  }: Pick<WitnessAgentOptions, "plan" | "site" | "dataDirectory" | "log" | "clock" | "isAddedSite">,
   signal: AbortSignal,
 ) {
   const storeEngine = etcdEngine({
@@ -114,6 +115,7 @@ async function storeParts(
     ports: { client: PORTS.storeClient, peer: PORTS.storePeer },
     peers: addressedSites(plan.sites).filter(({ name }) => name !== site),
     siteCount: plan.sites.length,
+    joinsAsLearner: isAddedSite,
   });
   return {
     storeEngine,

@@ -86,9 +86,14 @@ export async function runSiteAgent(
   if (ownTlsIdentity() === null && !tlsOptions.agent.hasRunBefore)
     await refuseUnaskedClearText(plan, options, signal);
   await using _tlsReloader = reloadTlsIdentity(plan, tlsOptions, options, { clock, log });
-  if (followsAppliedPlans(plan, options) && !tlsOptions.agent.hasRunBefore)
-    await awaitRollout({ plan, site: options.site, onWaiting: () => manager.ready(), clock, log, signal });
-  while (!signal.aborted && (await runUntilStopped(options, planFile, log, signal, manager)) === "again");
+  const isAddedSite =
+    followsAppliedPlans(plan, options) &&
+    !tlsOptions.agent.hasRunBefore &&
+    (await awaitRollout({ plan, site: options.site, onWaiting: () => manager.ready(), clock, log, signal }));
+  while (
+    !signal.aborted &&
+    (await runUntilStopped(options, planFile, isAddedSite, log, signal, manager)) === "again"
+  );
 }
 
 /** A new site runs in clear text only if the plan says so, or if it joins a workload that does. Throws JOIN_TOKEN_MISSING. */
@@ -110,6 +115,7 @@ async function refuseUnaskedClearText(
 async function runUntilStopped(
   options: AgentSettings,
   planFile: WatchedPlanFile,
+  isAddedSite: boolean,
   log: Log,
   signal: AbortSignal,
   manager: ServiceManager,
@@ -119,7 +125,13 @@ async function runUntilStopped(
   const followed = followsAppliedPlans(plan, options) ? planFile : undefined;
   await using agents = await startSuccessiveAgents(
     async (predecessor) =>
-      await startSite(options, await planAtSite(), { planFile: followed, predecessor }, log, signal),
+      await startSite(
+        options,
+        await planAtSite(),
+        { planFile: followed, predecessor, isAddedSite },
+        log,
+        signal,
+      ),
   );
   const failoverAgent = () => agents.current() as FailoverAgent;
   const isFailoverSite = "failed" in agents.current();
@@ -195,7 +207,7 @@ function recordFailovers(
 async function startSite(
   options: AgentSettings,
   plan: Plan,
-  succession: Pick<SiteAgentOptions, "planFile" | "predecessor">,
+  succession: Pick<SiteAgentOptions, "planFile" | "predecessor" | "isAddedSite">,
   log: Log,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {

@@ -46,6 +46,7 @@ const siteNamed = ({ cluster }: Stage, site: string): Site =>
 const recordAt = ({ machine }: Site) =>
   JSON.parse((machine.files.get(`${DATA_DIRECTORY}/applied-plan.json`) as string | undefined) ?? "{}") as {
     revision?: number;
+    settings?: unknown;
     isRemoved?: true;
   };
 
@@ -97,10 +98,11 @@ async function applySmoothly(stage: Stage, text: string, closedMaxMs: number): P
   assert.deepEqual([processes(), oracle.openings.length], [before, epochCount]);
 }
 
-const isStoreMember = (stage: Stage, site: string): boolean =>
+const storeMemberOf = (stage: Stage, site: string) =>
   raftAt(siteNamed(stage, "frankfurt").machine)
     ?.members()
-    .some(({ address }) => address === siteNamed(stage, site).machine.address) === true;
+    .find(({ address }) => address === siteNamed(stage, site).machine.address);
+const isStoreMember = (stage: Stage, site: string): boolean => storeMemberOf(stage, site) !== undefined;
 
 /** Installs the removed machine afresh, and adds it, which restores the scenario's plan. */
 async function addAgain(stage: Stage, site: string): Promise<void> {
@@ -111,8 +113,16 @@ async function addAgain(stage: Stage, site: string): Promise<void> {
   stage.fail("lost disk", site)();
   await stage.sleep(5_000);
   assert.ok(!isStoreMember(stage, site), "a new site waits for the plan");
-  await applyDisturbed(stage, stage.cluster.scenario.planText);
-  assert.ok(isStoreMember(stage, site));
+  let hasEnded = false;
+  const applying = applyDisturbed(stage, stage.cluster.scenario.planText).finally(() => (hasEnded = true));
+  while (!hasEnded && !isStoreMember(stage, site)) await stage.sleep(POLL_MS);
+  const wasLearner = storeMemberOf(stage, site)?.isLearner;
+  await applying;
+  assert.deepEqual(
+    [wasLearner, storeMemberOf(stage, site)?.isLearner],
+    [true, false],
+    "it joins as a learner",
+  );
 }
 
 export const APPLY_INCIDENTS = {
@@ -177,6 +187,38 @@ export const APPLY_INCIDENTS = {
     async play(stage) {
       await applyDisturbed(stage, withoutSite(stage, "paris"));
       await addAgain(stage, "paris");
+    },
+  },
+  "fenced-standby-removed": {
+    ...THREE_SITES,
+    layout: "five sites",
+    async play(stage) {
+      assert.equal(await stage.operator.run({ kind: "fence", site: "oslo" }), 0);
+      await expectApplied(stage, stage.operator.apply(withoutSite(stage, "oslo")));
+      await addAgain(stage, "oslo");
+    },
+  },
+  "broken-standby-removed": {
+    ...THREE_SITES,
+    layout: "five sites",
+    async play(stage) {
+      const heal = stage.fail("paused database", "oslo");
+      await stage.sleep(5_000);
+      const applying = stage.operator.apply(withoutSite(stage, "oslo"));
+      await stage.until(() => runningOperation(stage)?.results.some(({ what }) => what !== null) === true);
+      heal();
+      await expectApplied(stage, applying);
+      await addAgain(stage, "oslo");
+    },
+  },
+  "site-installed-from-outdated-plan": {
+    ...THREE_SITES,
+    async play(stage) {
+      await expectApplied(stage, stage.operator.apply(withLongerLease(stage)));
+      const { settings } = recordAt(siteNamed(stage, "paris"));
+      stage.fail("lost disk", "london")();
+      await stage.until(() => recordAt(siteNamed(stage, "london")).revision === 1);
+      assert.deepEqual(recordAt(siteNamed(stage, "london")).settings, settings);
     },
   },
   "lost-site-removed": {

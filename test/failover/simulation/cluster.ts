@@ -130,6 +130,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
     process: SimulatedProcess,
     planFile: PlanFile,
     predecessor: Predecessor | undefined,
+    isAddedSite: boolean,
   ): Promise<FailoverAgent | WitnessAgent> {
     const current = planFile.current().plan as Scenario["plan"];
     const caller = { process, network };
@@ -140,7 +141,7 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
       predecessor,
       site: site.name,
       dataDirectory: DATA_DIRECTORY,
-      storeEngine: simulatedStoreEngine(caller, current.sites.length),
+      storeEngine: simulatedStoreEngine(caller, current.sites.length, isAddedSite),
       storeInstalled: { ...installed, engine: "etcd" },
       openStore: (address: string) => openSimulatedStore(caller, address),
       startStoreFilter: async () => ({ problems: () => [], [Symbol.asyncDispose]: async () => {} }),
@@ -186,9 +187,10 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
       onWaiting: async () => {},
       signal: new AbortController().signal,
     };
-    if (site.isNew === true) await awaitRollout({ ...waiting, clock, log: tracingLog(world, site.name) });
+    const isAddedSite =
+      site.isNew === true && (await awaitRollout({ ...waiting, clock, log: tracingLog(world, site.name) }));
     await using agents = await startSuccessiveAgents((predecessor) =>
-      startAgent(site, process, planFile, predecessor),
+      startAgent(site, process, planFile, predecessor, isAddedSite),
     );
     const reason = await agents.run(interrupted);
     const agent = agents.current();

@@ -21,7 +21,9 @@ interface Options extends AgentCommandOptions {
 async function apply(options: Options): Promise<void> {
   const signal = interruptSignal();
   const { file, certificates } = options;
-  const text = await readRunningPlanText(file);
+  const text = await readRunningPlanText(file, (message) => {
+    throw planRefusedError(message, file);
+  });
   // A plan that is well formed, but whose sites cannot meet its objectives, is one that every site would reject.
   const { document, parsed } = await parseAsInstalled(text, file, false);
   if (document !== null && "errors" in parsed)

@@ -79,6 +79,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     leaseMs: leaseWaitMs(timings) + PUBLISH_DELAY_MS,
     logPublisher,
     isDegraded: () => decisions.state().view?.opened?.value.degraded === true,
+    isStoredAsSynchronous: () => (decisions.state().view?.opened?.value.acknowledgements ?? 0) > 0,
     member,
     observed: poller.observed,
     clock,

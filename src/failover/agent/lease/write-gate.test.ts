@@ -15,7 +15,7 @@ import { startWriteGate } from "./write-gate.ts";
 const candidates = ["a", "b", "c"];
 
 /** The fake engine applies every action, and the test sets the standbys' lag. */
-function setUpGate(whenBehind: WhenBehind) {
+function setUpGate(whenBehind: WhenBehind, isStoredAsSynchronous = false) {
   const stop = new AbortController();
   const world = {
     behindMs: 0 as number | null,
@@ -26,6 +26,7 @@ function setUpGate(whenBehind: WhenBehind) {
     site: "a",
     plan: { candidates, whenBehind },
     isDegraded: () => false,
+    isStoredAsSynchronous: () => isStoredAsSynchronous,
     rpoObjectiveMs: 4_000,
     leaseMs: 1_000,
     logPublisher: { lagMs: () => world.behindMs },
@@ -74,6 +75,13 @@ test("a setting that is already correct, user-defined or on a standby is left al
   assert.equal((await pollOnce("throttle", 3_000, null)).acts, 0);
   assert.equal((await pollOnce("throttle", null, others)).acts, 0);
   assert.equal((await pollOnce("block", 9_000, nobody)).acts, 0);
+});
+
+test("the standbys of an epoch that began synchronously are not taken for throttling", async () => {
+  const { world, writers } = setUpGate("throttle", true);
+  world.waits = others;
+  await writers.run();
+  assert.deepEqual(world.waits, others);
 });
 
 test("block: writers are stopped one lease before the RPO objective, checked at each renewal", () => {

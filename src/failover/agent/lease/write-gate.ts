@@ -20,6 +20,8 @@ export interface WriteGateOptions extends LinkDelay {
   readonly logPublisher: Pick<LogPublisher, "lagMs">;
   /** After a forced recovery there is no standby to wait for. */
   readonly isDegraded: () => boolean;
+  /** Whether the store says that commits wait for a standby, as it does until an epoch that began synchronously ends. */
+  readonly isStoredAsSynchronous: () => boolean;
   readonly member: Pick<DataMember, "perform">;
   readonly observed: () => Reading<MemberObservation>;
   readonly clock: Clock;
@@ -89,6 +91,7 @@ export function startWriteGate(options: WriteGateOptions): WriteGate {
     if (logPublisher.lagMs(clock.nowMs()) === null || replication === undefined || replication.inRecovery)
       return;
     if (replication.acknowledgement === null) return; // the setting was not written by Outlast
+    if (options.isStoredAsSynchronous()) return; // a failover relies on these standbys
     const isThrottled = replication.acknowledgement.count > 0;
     if (isThrottled && throttle === "free") throttle = "slowed";
     const shouldThrottle = evaluate() === "slowed";

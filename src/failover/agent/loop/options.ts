@@ -76,6 +76,8 @@ export interface FailoverAgentOptions {
   readonly planFile?: PlanFile | undefined;
   /** The agent that has run the previous plan in this process. */
   readonly predecessor?: Predecessor | undefined;
+  /** The site is being added to a running cluster, so its store member joins as a learner. */
+  readonly isAddedSite?: boolean;
   readonly unsafeNoFsync: boolean;
   /** For positive controls only: the rules with one deliberate defect. */
   readonly rules?: SafetyRules;

@@ -11,7 +11,7 @@ import { type OperationStepOutcome, type OperationStepsOptions, waitUntilClear }
 
 export interface PlanStepsOptions extends OperationStepsOptions {
   readonly planFollower: PlanFollower;
-  readonly storeMember: Pick<StoreMember, "removeMember">;
+  readonly storeMember: Pick<StoreMember, "removeMember" | "admitLearner">;
   /** Resolves when the agent with the previous plan is gone. */
   readonly started: Promise<void>;
 }
@@ -82,9 +82,14 @@ const withdraw: Perform = async (options, { rollout }) => {
   const reasonFor = async (site: SiteIdentity) => {
     const status = await statusOf(options, site);
     if (typeof status === "string" || status.recovery?.role === "witness") return null;
+    // A fenced site cannot seal either, yet it streams, and so stays in the set until it stops.
+    if (status.recovery?.distrust != null) return null;
     const { view } = options.decisions.state();
+    // A site publishes no seal while its database is down.
+    const cannotSeal = status.recovery?.role === "down";
     const isOut =
-      view?.seals[site.name]?.value.unpromotable === true &&
+      view !== null &&
+      (cannotSeal || view.seals[site.name]?.value.unpromotable === true) &&
       view.opened?.value.standbys.includes(site.name) === false;
     return isOut || status.member.data === "empty" ? null : `${site.name} is still a synchronous standby`;
   };
@@ -183,6 +188,9 @@ const join: Perform = async (options, { rollout }) => {
   };
   const obstacle = await waitUntilClear(options, STEP_MS, async () => {
     const reasons = await Promise.all(siteIdentities(plan).map(reasonFor));
+    const allVote = rollout.added.length === 0 || (await options.storeMember.admitLearner(options.signal));
+    if (!allVote)
+      reasons.push(`the consensus store has not given ${listOf(rollout.added)} a vote: check the firewalls`);
     return reasons.find(Boolean) ?? (reasons.includes("") ? "" : null);
   });
   return resultOf(obstacle || null, [...notes.values()].join("; ") || null);

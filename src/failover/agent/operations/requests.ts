@@ -181,7 +181,12 @@ export function startOperationRequests(options: OperationRequestsOptions) {
     const isUnfinished = stored.plan?.rollout != null;
     return "running" in planned
       ? { running: operationResponseOf(planned.running) }
-      : { revision: planned.rollout.revision - 1, effects: [...planned.effects], isUnfinished };
+      : {
+          revision: planned.rollout.revision - 1,
+          effects: [...planned.effects],
+          added: planned.rollout.added.map(({ name }) => name),
+          isUnfinished,
+        };
   }
 
   async function stepsFor(

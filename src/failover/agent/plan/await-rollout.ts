@@ -24,9 +24,11 @@ export interface AwaitRolloutOptions {
 const POLL_MS = 500;
 const WAITING = "this site waits until 'outlast apply' adds it to the running sites' plan";
 
-export async function awaitRollout(options: AwaitRolloutOptions): Promise<void> {
+/** Returns whether the site is being added to a running cluster: it had to wait, or it starts during a rollout. */
+export async function awaitRollout(options: AwaitRolloutOptions): Promise<boolean> {
   const { site, clock, log, signal } = options;
   const { self, voters } = storeVotersOf(options);
+  let hasSeenRollout = false;
 
   /** Returns null if no peer responds. A peer that reports no plan takes no part in rollouts. */
   async function mustWait(): Promise<boolean | null> {
@@ -38,10 +40,11 @@ export async function awaitRollout(options: AwaitRolloutOptions): Promise<void> 
       sites: plan?.sites ?? voters,
       isApplying: operations?.running?.kind === "apply",
     }));
+    hasSeenRollout ||= known.some(({ isApplying }) => isApplying);
     return statuses.length === 0 ? null : mustAwaitRollout(self, known);
   }
 
-  if ((await mustWait()) !== true) return;
+  if ((await mustWait()) !== true) return hasSeenRollout;
   const app = (currentHost().newServer ?? newComponentServer)(1_024);
   app.get(AGENT_ROUTES.live.path, (_request, reply) => reply.send({ site }));
   app.get(AGENT_ROUTES.status.path, (_request, reply) => reply.code(503).send({ error: WAITING }));
@@ -53,4 +56,5 @@ export async function awaitRollout(options: AwaitRolloutOptions): Promise<void> 
   log.info(WAITING);
   await options.onWaiting();
   await pollUntil(mustWait, (isWaiting) => isWaiting === false, { clock, intervalMs: POLL_MS, signal });
+  return true;
 }

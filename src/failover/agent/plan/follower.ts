@@ -17,6 +17,7 @@ import { callAgent } from "../../client/call-agent.ts";
 import {
   decidePlanAdoption,
   isWithdrawn,
+  planForNewSite,
   siteIdentities,
 } from "../../state-machine/operations/plan-rollout.ts";
 import type { StoredOperations } from "../operations/store.ts";
@@ -89,6 +90,7 @@ export function startPlanFollower(options: PlanFollowerOptions): PlanFollower {
   let isOutdated = false;
   let refusal: { readonly reason: string; readonly revision: number; readonly atMs: number } | null = null;
   let informedAtMs = clock.nowMs();
+  let nextLearningAtMs = informedAtMs;
 
   async function adopt(applied: AppliedPlan, mode: "adopt" | "catch-up" | "leave"): Promise<void> {
     if (refusal?.revision === applied.revision && clock.nowMs() - refusal.atMs < RETRY_MS) return;
@@ -105,15 +107,32 @@ export function startPlanFollower(options: PlanFollowerOptions): PlanFollower {
     outdated.resolve(mode === "leave" ? "removed" : "changed");
   }
 
-  async function askPeers(): Promise<void> {
-    const { plan, revision } = running;
-    if (revision === null || clock.nowMs() - informedAtMs < ASK_PEERS_EVERY_MS) return;
+  async function publishedPlans(): Promise<AppliedPlan[]> {
+    const { plan } = running;
     const peers = siteIdentities(plan).filter(({ name }) => name !== self.name);
     const answers = await Promise.all(
       peers.map(({ address }) => fetchAppliedPlan(address, plan.name, signal)),
     );
+    return answers.filter((each) => each !== null);
+  }
+
+  /** Until this succeeds the site publishes no plan, and `outlast status` warns if its plan differs. */
+  async function learnRevision(stored: AppliedPlan): Promise<void> {
+    if (clock.nowMs() < nextLearningAtMs) return;
+    const applied = planForNewSite(running.settings, stored, await publishedPlans());
+    nextLearningAtMs = clock.nowMs() + ASK_PEERS_EVERY_MS;
+    if (applied === null) return;
+    const target = await planFile.resolve(applied.settings);
+    // A site that is being added with `install` waits for a peer that has it.
+    if ("refused" in target || includesSite(target.sites, self)) await adopt(applied, "catch-up");
+  }
+
+  async function askPeers(): Promise<void> {
+    const { revision } = running;
+    if (revision === null || clock.nowMs() - informedAtMs < ASK_PEERS_EVERY_MS) return;
+    const published = await publishedPlans();
     informedAtMs = clock.nowMs();
-    const [newest] = answers.filter((each) => each !== null).toSorted((a, b) => b.revision - a.revision);
+    const [newest] = published.toSorted((a, b) => b.revision - a.revision);
     if (newest === undefined || newest.revision <= revision) return;
     const target = await planFile.resolve(newest.settings);
     await adopt(newest, "refused" in target || includesSite(target.sites, self) ? "catch-up" : "leave");
@@ -128,7 +147,8 @@ export function startPlanFollower(options: PlanFollowerOptions): PlanFollower {
     if (adoption === "keep") {
       await planFile.keep(plan?.revision ?? 0);
       running = planFile.current();
-    } else if (adoption !== "wait" && plan !== null) await adopt(plan, adoption);
+    } else if (adoption !== "wait" && plan !== null)
+      await (adoption === "ask-peers" ? learnRevision(plan) : adopt(plan, adoption));
   }
 
   return {

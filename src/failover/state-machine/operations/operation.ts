@@ -137,7 +137,9 @@ export function isPastChecks(operation: RoutineOperation): boolean {
   const { steps, results, request } = operation;
   const kind = steps[results.length]?.kind;
   // A withdrawal ends with its operation. A handover reports something only if it has moved the primary.
-  if (request.kind === "apply") return kind === "handover" || results.some(({ what }) => what !== null);
+  // `commit` begins with another handover.
+  if (request.kind === "apply")
+    return kind === "handover" || kind === "commit" || results.some(({ what }) => what !== null);
   return kind !== "check" && kind !== "commit";
 }
 

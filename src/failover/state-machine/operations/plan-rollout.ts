@@ -8,7 +8,9 @@
 //   evict      waits until the removed sites have stopped, and removes their store members
 //   admit      lifts the bar on the added sites, which every other site now knows
 import {
+  type AppliedPlan,
   includesSite,
+  type PlanSettings,
   type Rollout,
   type SiteIdentity,
   type StoredPlan,
@@ -76,14 +78,20 @@ export function planChangeRefusal(current: Plan, target: Plan): string | null {
     : null;
 }
 
-function quorumRefusal({ current, target, responding }: RolloutInputs, { added, removed }: Rollout) {
+function quorumRefusal({ current, responding, unfinished }: RolloutInputs, { added, removed }: Rollout) {
   if (added.length + removed.length === 0) return null;
   const kept = namesOf(without(without(siteIdentities(current), removed), added));
   const silent = kept.filter((name) => !responding.includes(name));
   const up = kept.length - silent.length;
   if (added.length > 0 && silent.length > 0)
     return `a site can be added only while all others are up, but ${silent.join(", ")} does not answer: bring it back, or remove it from the plan`;
-  return up >= 2 && 2 * up > (added.length > 0 ? kept.length : target.sites.length)
+  // A removed site stops before its store member is removed, so it counts as a voter that is down. A site that an
+  // unfinished rollout has failed to add has nothing to stop.
+  const voters = siteIdentities(current).filter(
+    (site) => responding.includes(site.name) || !includesSite(unfinished?.added ?? [], site),
+  );
+  const stopping = voters.filter((site) => includesSite(removed, site));
+  return up >= 2 && 2 * up > kept.length + stopping.length
     ? null
     : `the consensus store would lose its quorum: only ${up} of the ${kept.length} sites that stay ${up === 1 ? "is" : "are"} up; change fewer sites at once`;
 }
@@ -247,9 +255,11 @@ export type PlanAdoption =
   | "catch-up"
   /** The site keeps its settings, as those of the stored revision. */
   | "keep"
+  /** The site is newly installed, perhaps from an outdated file (`planForNewSite`). */
+  | "ask-peers"
   | "wait";
 
-/** `revision` is the site's own. A newly installed site has none, and its installed plan is the newer one. */
+/** `revision` is the site's own. A newly installed site has none. */
 export function decidePlanAdoption(
   self: SiteIdentity,
   revision: number | null,
@@ -259,11 +269,25 @@ export function decidePlanAdoption(
   if (stored === null) return (revision ?? 0) === 0 ? "keep" : "wait";
   if (includesSite(without(stored.barred, stored.rollout?.added ?? []), self)) return "leave";
   if (revision !== null && revision >= stored.revision) return revision === stored.revision ? "keep" : "wait";
-  if (running?.rollout?.revision !== stored.revision) return revision === null ? "keep" : "catch-up";
+  if (running?.rollout?.revision !== stored.revision) return revision === null ? "ask-peers" : "catch-up";
   const { steps, results } = running;
   const ownTurn = steps.findIndex(({ kind, site }) => kind === "adopt" && site === self.name);
   const turn = ownTurn === -1 ? steps.findIndex(({ kind }) => kind === "adopt") : ownTurn;
   return results.length >= turn ? "adopt" : "wait";
+}
+
+/**
+ * Returns the plan that a newly installed site takes, or null if that is unknown. The peers' plans are newer than the stored
+ * one, because they include what `install` has changed since.
+ */
+export function planForNewSite(
+  own: PlanSettings,
+  stored: AppliedPlan,
+  published: readonly AppliedPlan[],
+): AppliedPlan | null {
+  const current = published.filter(({ revision }) => revision === stored.revision);
+  const isOwn = ({ settings }: AppliedPlan) => canonicalJson(settings) === canonicalJson(own);
+  return [stored, ...current].find(isOwn) ?? current[0] ?? null;
 }
 
 /** Whether a site that is being removed must no longer be promoted or synchronous. */

@@ -242,7 +242,7 @@ function observationOf(server: StoreServer): MemberObservation {
 }
 
 /** The production etcd driver, with its binary, its files and its observation replaced. */
-export function simulatedStoreEngine(caller: Caller, siteCount: number): Engine {
+export function simulatedStoreEngine(caller: Caller, siteCount: number, joinsAsLearner: boolean): Engine {
   const { machine, clock } = caller.process;
   const {
     space: _quota,
@@ -254,6 +254,7 @@ export function simulatedStoreEngine(caller: Caller, siteCount: number): Engine 
     clock,
     ports: STORE_PORTS,
     siteCount,
+    joinsAsLearner,
   });
   return {
     ...driver,
