@@ -2,7 +2,7 @@
 // random IDs. Both reach these only through `currentHost`, and time only through their clock, so that several can run in one
 // process (docs/adr/0091-deterministic-simulation.md).
 import { AsyncLocalStorage } from "node:async_hooks";
-import { appendFile, chmod, readdir, rename } from "node:fs/promises";
+import { appendFile, chmod, lstat, readdir, rename } from "node:fs/promises";
 import type { FastifyInstance } from "fastify";
 import { requestJson } from "../platform/protocols/http/client.ts";
 import { acceptsConnections } from "../platform/protocols/tcp/accepts-connections.ts";
@@ -32,6 +32,8 @@ export interface HostFiles {
   readonly makeDirectory: typeof makeDirectory;
   readonly listDirectory: typeof listDirectory;
   readonly hasSymbolicLinks: (directory: string) => Promise<boolean>;
+  /** When the path was last created, renamed or changed, in ms since 1970. */
+  readonly changedAtMs: (path: string) => Promise<number>;
   readonly removeTree: typeof removeTree;
   readonly rename: (from: string, to: string) => Promise<void>;
   readonly chmod: (path: string, mode: number) => Promise<void>;
@@ -70,6 +72,7 @@ const systemHost: Host = {
     (await readdir(directory, { recursive: true, withFileTypes: true })).some((each) =>
       each.isSymbolicLink(),
     ),
+  changedAtMs: async (path) => (await lstat(path)).ctimeMs,
   removeTree,
   rename,
   chmod,

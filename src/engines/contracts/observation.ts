@@ -34,6 +34,8 @@ export interface MemberObservation {
    * if the engine has not checked.
    */
   readonly unprotected?: readonly string[];
+  /** On an asynchronous primary: a commit may be acknowledged before it is flushed, so a crash would leave no trace of it. */
+  readonly hasUnflushedCommits?: true;
   /**
    * Databases with a corrupt page on this site's disk, on which queries or backups have failed. Absent if none is
    * known.

@@ -36,6 +36,7 @@ const FAULTS_BY_CAUSE: Readonly<
   Record<PrimaryCauseKind | "requested", { own?: readonly FaultName[]; any?: readonly FaultName[] } | null>
 > = {
   "database-exited": { own: ["killed database", "failing disk"] },
+  "database-restarted": { own: ["paused database", "frozen machine", "slow disk", "failing disk"] },
   "cannot-commit": { own: ["paused database", "frozen machine", "slow disk", "failing disk"] },
   "storage-failed": { own: ["failing disk", ...(Object.keys(FILE_FAULTS) as FaultName[])] },
   "agent-stopped": { own: ["restarted agent"] },

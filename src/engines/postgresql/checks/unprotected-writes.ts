@@ -56,7 +56,10 @@ const overridesSql = ({ checkedAt, overrides }: Overrides): string => `WITH earl
 
 export interface UnprotectedWritesWatch extends AsyncDisposable {
   /** Returns the last result, and starts a check in the background if one is due. */
-  findings(role: MemberObservation["role"]): Pick<MemberObservation, "unprotected"> & {
+  findings(role: MemberObservation["role"]): Pick<
+    MemberObservation,
+    "unprotected" | "hasUnflushedCommits"
+  > & {
     readonly problems: readonly Problem[];
   };
   /** Checks now, and fails unless every unlogged table is known to be empty or expendable. */
@@ -108,9 +111,7 @@ export function watchUnprotectedWrites(
       ...(member.hasUserDatabases === true ? overrides.overrides.map(({ name }) => name) : []),
       ...overrides.subscriptions.map((name) => `subscription ${name}`),
     ];
-    return member.isAsynchronous === true
-      ? []
-      : [...new Set(names)].filter((name) => !isExpendable(expendable, name));
+    return [...new Set(names)].filter((name) => !isExpendable(expendable, name));
   }
 
   return {
@@ -125,8 +126,11 @@ export function watchUnprotectedWrites(
         `cannot check for unlogged tables and asynchronous commits: ${failures.cause}`,
         "look for the cause in PostgreSQL's log (member.log in the agent's directory)",
       );
-      const names = [...committers(), ...(tables ?? [])];
+      const isAsynchronous = member.isAsynchronous === true;
+      const names = [...(isAsynchronous ? [] : committers()), ...(tables ?? [])];
+      const mayHaveCommitters = overrides === UNCHECKED || committers().length > 0;
       return {
+        ...(isAsynchronous && mayHaveCommitters && { hasUnflushedCommits: true }),
         ...(tables === null && names.length === 0 ? {} : { unprotected: names }),
         problems: failures.count > FAILURES_TOLERATED ? [problem] : [],
       };

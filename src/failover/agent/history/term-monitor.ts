@@ -5,6 +5,7 @@ import * as z from "zod";
 import { failoverCauseSchema } from "../../../core/api/agent-workflows.ts";
 import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
+import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { isDiskError } from "../../../platform/runtime/files/disk-failure.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
@@ -41,11 +42,14 @@ export interface TermMonitor {
 const storedTermSchema = z.object({
   epoch: z.int(),
   bootId: z.string().nullable(),
-  phase: z.enum(["serving", "released", "replaced"]),
+  phase: z.enum(["serving", "lapsed", "released", "replaced"]),
   causes: z.array(failoverCauseSchema),
 });
 
 const PROBE_MS = 1_000;
+/** A hung disk must not hold up the agent's exit, or the successor that has to renew the lease. */
+const SAVE_WAIT_MS = { stopped: 500, replaced: 100 };
+const INTERRUPTIONS: readonly PrimaryCauseKind[] = ["agent-stopped", "agent-killed", "machine-restarted"];
 
 const plainCauses = ({ causes }: PrimaryTerm) => causes.map(({ kind, words }) => ({ kind, words }));
 
@@ -75,12 +79,11 @@ async function restoreTerm(
   const causes = stored.causes.map((cause) => ({ ...cause, atMs }));
   const term = { ...newTerm(stored.epoch), phase: stored.phase, causes };
   if (term.phase !== "serving" || bootId === null || stored.bootId === null) return term;
-  if (stored.bootId !== bootId)
-    return withCause(term, "machine-restarted", `the machine of ${site} was restarted or replaced`, atMs);
-  // The term had been interrupted already, so how a later agent ended explains nothing.
-  return hasCause(term, "agent-stopped") || hasCause(term, "machine-restarted")
-    ? term
-    : withCause(term, "agent-killed", `the agent of ${site} was killed, or crashed`, atMs);
+  // The term had been interrupted already, so what came afterwards explains nothing.
+  if (INTERRUPTIONS.some((kind) => hasCause(term, kind))) return { ...term, phase: "lapsed" };
+  return stored.bootId === bootId
+    ? withCause(term, "agent-killed", `the agent of ${site} was killed, or crashed`, atMs)
+    : withCause(term, "machine-restarted", `the machine of ${site} was restarted or replaced`, atMs);
 }
 
 export async function startTermMonitor(options: TermMonitorOptions): Promise<TermMonitor> {
@@ -92,6 +95,7 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
   let reportedTerm: PrimaryTerm | null = null;
   let savedText: string | null = null;
   let isSaveQueued = false;
+  let stopped: Promise<void> | null = null;
 
   async function save(): Promise<void> {
     isSaveQueued = false;
@@ -108,6 +112,7 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
       );
       // By itself, a disk that refuses the agent's files stops no primary.
       const hasDatabaseFailed = hasCause(saved, "database-exited") || hasCause(saved, "cannot-commit");
+      if (saved.phase !== "serving") return;
       if (!isDiskError(cause) || !hasDatabaseFailed || term?.epoch !== saved.epoch) return;
       const words = `the storage of ${site} failed with ${(cause as NodeJS.ErrnoException).code}`;
       term = withCause(term, "storage-failed", words, clock.nowMs());
@@ -150,9 +155,11 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
     if (term?.phase === "serving") update(withCause(term, kind, words, clock.nowMs()));
   }
 
-  member.onExit((exit, wasStopped) => {
-    if (!signal.aborted && !wasStopped)
+  member.onExit((exit, wasStopped, restartReason) => {
+    if (signal.aborted || wasStopped) return;
+    if (restartReason === null)
       reportCause("database-exited", `the database at ${site} ${describeExit(exit)}`);
+    else reportCause("database-restarted", `the agent of ${site} restarted its database: ${restartReason}`);
   });
 
   return {
@@ -172,13 +179,17 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
       }
       const epoch = heldEpoch(decision.state);
       // A release that the store never got ends with the agent's process.
-      if (epoch !== null && (epoch !== term?.epoch || term.phase !== "serving")) update(newTerm(epoch));
+      if (epoch !== null && (epoch !== term?.epoch || !["serving", "lapsed"].includes(term.phase)))
+        update(newTerm(epoch));
     },
     reportCause,
     stop(isReplaced) {
       if (isReplaced && term?.phase === "serving") term = { ...term, phase: "released" };
       reportCause("agent-stopped", `the agent of ${site} was stopped`);
-      return enqueue(save);
+      stopped ??= withTimeout(SAVE_WAIT_MS[isReplaced ? "replaced" : "stopped"], null, (timeout) =>
+        Promise.race([enqueue(save), whenAborted(timeout)]),
+      );
+      return stopped;
     },
   };
 }

@@ -4,6 +4,7 @@ import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import fc from "fast-check";
 import { DEFAULT_LEASE_TIMINGS, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { assessFailoverLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import { coveredUntilMs, THROTTLING_LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { type WriteThrottle, decideWriteThrottle } from "../../state-machine/data-loss/write-throttle.ts";
 import { initialFailoverState, type FailoverState } from "../../state-machine/site-state.ts";
@@ -161,4 +162,20 @@ test("a log that has gone back does not make a lagging standby look caught up", 
   const published = parseLogPositions(publisher.writes(1, 3_100)[0]?.value ?? undefined);
   assert.ok(published !== null);
   assert.equal(coveredUntilMs(published, 100), null);
+});
+
+test("a primary's unflushed commits reach the assessment of its failover", () => {
+  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const reading = seen(100);
+  assert.ok(reading.kind === "known");
+  const value = { ...reading.value, hasUnflushedCommits: true } as const;
+  publisher.recordObservation({ ...reading, value }, 1_000, state("opened"));
+  const inputs = {
+    synchronousSet: { epoch: 1, primary: "paris", standbys: [], acknowledgements: 0 },
+    publishedPositions: parseLogPositions(publisher.writes(1, 1_100)[0]?.value ?? undefined),
+    leaseRevision: null,
+    leaseSeenAtMs: 0,
+    logs: [],
+  };
+  assert.equal(assessFailoverLoss(inputs, 0, 0).hasUnflushedCommits, true);
 });

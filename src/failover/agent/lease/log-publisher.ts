@@ -28,6 +28,7 @@ const logPositionsSchema = z.object({
   sentAtMs: z.number(),
   closesAtMs: z.number(),
   samples: z.array(z.object({ atMs: z.number(), position: z.number() })),
+  hasUnflushedCommits: z.literal(true).optional(),
 });
 
 /** Returns null if the key is absent or does not match the schema. */
@@ -80,6 +81,7 @@ export function startLogPublisher(
   let flushCounters: FlushCountersRecord | undefined;
   let areCountersPublished = true;
   let lastPosition = 0;
+  let hasUnflushedCommits = false;
   function resetFrom(): number | null {
     const earlierPosition =
       flushCounters?.epoch === sampledEpoch ? flushCounters.positions?.[site] : undefined;
@@ -101,6 +103,7 @@ export function startLogPublisher(
       const standbys = replication.standbys.filter(({ name }) => promotable.includes(name));
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
       lastPosition = replication.flushed;
+      hasUnflushedCommits = reading.kind === "known" && reading.value.hasUnflushedCommits === true;
       const publishedCounters = state.view?.flushCounters;
       flushCounters = nextFlushCounters(flushCounters ?? publishedCounters, site, epoch, replication);
       areCountersPublished = isDeepStrictEqual(flushCounters, publishedCounters);
@@ -126,6 +129,7 @@ export function startLogPublisher(
         sentAtMs,
         closesAtMs,
         samples: samplesAtLastOpening ?? samples,
+        ...(hasUnflushedCommits && { hasUnflushedCommits }),
       };
       return [
         { key: LOG_POSITIONS_KEY, value: JSON.stringify(published) },

@@ -50,11 +50,11 @@ export interface DataMember extends AsyncDisposable {
   readonly raiseLimits?: ReplicatedMember["raiseLimits"];
   readonly removeLeftovers?: ReplicatedMember["removeLeftovers"];
   /** Restarts the engine. It is killed if it does not shut down cleanly within `graceMs`. */
-  restart(graceMs: number): Promise<void>;
+  restart(graceMs: number, reason?: string): Promise<void>;
   /** Starts the engine and keeps it running. */
   start(): void;
-  /** Registers a callback for each exit of the engine. `wasStopped` means that `stop` has caused it. */
-  onExit(callback: (exit: SupervisedExit, wasStopped: boolean) => void): void;
+  /** Registers a callback for each exit of the engine. `wasStopped` means that `stop` has caused it, and `restartReason` that a restart has. */
+  onExit(callback: (exit: SupervisedExit, wasStopped: boolean, restartReason: string | null) => void): void;
   /** Stops the engine until `start` is called. It is killed if it does not shut down cleanly within `graceMs`. */
   stop(graceMs: number): Promise<void>;
   /** Ends the supervision, and returns the process, which keeps running. */
@@ -86,6 +86,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   const detached = Promise.withResolvers<null>();
   let processIdentity = running === null ? null : await identifyProcess(running.pid);
   const exitCallbacks: Parameters<DataMember["onExit"]>[0][] = [];
+  let restartReason: string | null = null;
   let failedStarts = 0;
   let hasResponded = false;
   /** Why the last process exited before responding. Null if it did respond, or was stopped deliberately. */
@@ -128,7 +129,8 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       const { code, signal } = exit;
       running = null;
       processIdentity = null;
-      for (const callback of exitCallbacks) callback(exit, !shouldRun);
+      for (const callback of exitCallbacks) callback(exit, !shouldRun, restartReason);
+      restartReason = null;
       log.emit({ event: "member-exited", member: spec.name, code, signal });
       failedStarts = hasResponded ? 0 : failedStarts + 1;
       if (shouldRun) lastOutput = await launcher.lastOutput();
@@ -161,6 +163,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
     const reason = await replicatedMember.limitRestartReason(signal);
     if (reason === null || running !== child) return;
     log.info(`restarting the database: ${reason}`);
+    restartReason = reason;
     await shutDownCleanly(child, OUTGROWN_GRACE_MS);
   }
   const wakeUp = () => {
@@ -199,8 +202,10 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
     ...(replicatedMember.removeLeftovers === undefined
       ? {}
       : { removeLeftovers: replicatedMember.removeLeftovers }),
-    async restart(graceMs) {
-      if (running !== null) await shutDownCleanly(running, graceMs);
+    async restart(graceMs, reason = "a planned restart") {
+      if (running === null) return;
+      restartReason ??= reason;
+      await shutDownCleanly(running, graceMs);
     },
     process: () => processIdentity,
     pid: () => running?.pid ?? null,

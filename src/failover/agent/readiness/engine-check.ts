@@ -67,7 +67,7 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     if (due.kind !== "hung")
       return isPrimary && checks.standbys !== undefined ? await handOver(options, due, service) : undefined;
     log.error(`${due.cause}; restarting the database`);
-    await member.restart(SHUTDOWN_GRACE_MS);
+    await member.restart(SHUTDOWN_GRACE_MS, due.cause);
   }
 
   function isServing(): boolean {

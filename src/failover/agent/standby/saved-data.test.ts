@@ -4,8 +4,10 @@ import { mkdir, mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { type Problem, warning } from "../../../core/problem.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
+import { currentHost, withHost } from "../../host.ts";
 import { startLossReview } from "../workflow/review-loss.ts";
 import type { LossReviewRecord } from "../../state-machine/workflows/history-records.ts";
 import { type SavedDataOptions, startSavedData } from "./saved-data.ts";
@@ -22,11 +24,14 @@ async function siteWithSavedData(context: TestContext) {
   await writeFile(join(directory, REPORT), "");
   const site = { nowMs: 0, problems: [] as Problem[], mayHaveDiscardedWrites: false };
   const reviews: LossReviewRecord[] = [];
+  const stop = new AbortController();
+  const restoredAtMs = new Map<string, number>();
+  const host = { ...currentHost(), changedAtMs: async (path: string) => restoredAtMs.get(path) ?? 0 };
   const shared = {
     site: "paris",
-    clock: { nowMs: () => site.nowMs, wall: () => new Date(site.nowMs).toISOString() },
+    clock: { sleep: async () => {}, nowMs: () => site.nowMs, wall: () => new Date(site.nowMs).toISOString() },
     log: { info: () => {}, warning: assert.fail },
-    signal: new AbortController().signal,
+    signal: stop.signal,
   } as unknown as SavedDataOptions;
   const savedData = startSavedData({
     ...shared,
@@ -50,11 +55,17 @@ async function siteWithSavedData(context: TestContext) {
   return {
     site,
     directory,
+    stop,
+    run: (more: Partial<typeof host>) => withHost({ ...host, ...more }, () => savedData.run()),
+    async restore(path: string) {
+      await writeFile(join(directory, path), "");
+      restoredAtMs.set(join(directory, path), site.nowMs);
+    },
     review: () => review({ by: "ada", reason: "checked" }, null),
     has: (path: string) => existsSync(join(directory, path)),
     async wait(days: number) {
       site.nowMs += days * DAY_MS;
-      await savedData.poll();
+      await withHost(host, () => savedData.poll());
     },
   };
 }
@@ -86,4 +97,38 @@ test("a notice of unreviewed writes, or a rewind that is under way, keeps the da
     assert.ok(has(REPORT));
     assert.deepEqual(await review(), { epochs: [], removals: [], uncheckedSites: ["london"] });
   }
+});
+
+test("a path that returns after its review stays until a week after another one", async (context) => {
+  const { review, restore, has, wait } = await siteWithSavedData(context);
+  await wait(1);
+  await review();
+  await wait(8);
+  await restore(REPORT);
+  await wait(30);
+  assert.ok(has(REPORT));
+  await review();
+  await wait(6);
+  assert.ok(has(REPORT));
+  await wait(1);
+  assert.ok(!has(REPORT));
+});
+
+test("an agent that stops does not wait for a removal, and starts no other", async (context) => {
+  const { site, stop, run, review, wait } = await siteWithSavedData(context);
+  await wait(1);
+  await review();
+  site.nowMs += 8 * DAY_MS;
+  const removal = Promise.withResolvers<void>();
+  let started = 0;
+  await run({
+    removeTree() {
+      started += 1;
+      stop.abort();
+      return removal.promise;
+    },
+  });
+  removal.resolve();
+  await setImmediate();
+  assert.equal(started, 1);
 });

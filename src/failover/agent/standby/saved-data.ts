@@ -3,11 +3,12 @@
 import { basename, join } from "node:path";
 import type { Engine } from "../../../engines/contracts/engine.ts";
 import { listKeptDirectories } from "../../../engines/shared/clone-space.ts";
+import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { currentHost } from "../../host.ts";
 import type { LossReviewRecord } from "../../state-machine/workflows/history-records.ts";
-import { removablePaths } from "../../state-machine/workflows/loss-review.ts";
+import { isRemovalDue } from "../../state-machine/workflows/loss-review.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 
 export interface SavedDataOptions extends Pick<AgentContext, "site" | "clock" | "log" | "signal"> {
@@ -70,10 +71,12 @@ export function startSavedData(options: SavedDataOptions): SavedData {
 
   async function prune(): Promise<void> {
     reviewsReadAtMs = clock.nowMs();
-    const removable = removablePaths((await options.readReviews()) ?? [], site, clock.wall());
+    const reviews = (await options.readReviews()) ?? [];
     // The review only selects among this site's own paths.
-    for (const path of paths.filter((each) => removable.has(each))) {
-      if (isHeldBack()) return;
+    for (const path of paths) {
+      const changedAtMs = await currentHost().changedAtMs(join(dataDirectory, path));
+      if (isHeldBack() || signal.aborted) return;
+      if (!isRemovalDue(reviews, { site, path, changedAtMs }, clock.wall())) continue;
       await currentHost().removeTree(join(dataDirectory, path));
       paths = paths.filter((each) => each !== path);
       log.info(`removed ${join(dataDirectory, path)}, which an operator has reviewed`);
@@ -92,14 +95,17 @@ export function startSavedData(options: SavedDataOptions): SavedData {
     }
   }
 
+  async function pollUntilAborted(): Promise<void> {
+    while (!signal.aborted) {
+      await coalescedSleep(clock, POLL_MS, signal);
+      if (!signal.aborted) await poll();
+    }
+  }
+
   return {
     paths: () => paths,
     poll,
-    async run() {
-      while (!signal.aborted) {
-        await coalescedSleep(clock, POLL_MS, signal);
-        if (!signal.aborted) await poll();
-      }
-    },
+    // A removal cannot be aborted, and the agent's successor must not wait for it.
+    run: () => Promise.race([pollUntilAborted(), whenAborted(signal)]),
   };
 }

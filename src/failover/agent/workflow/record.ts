@@ -30,6 +30,7 @@ const lossAssessmentSchema = z.object({
   restartedPrimary: z.object({ uncheckedVoters: z.array(z.string()) }).optional(),
   restartedVoters: z.array(z.string()).optional(),
   unprotected: z.array(z.string()).optional(),
+  hasUnflushedCommits: z.literal(true).optional(),
   leaseRevision: z.number().nullable(),
 });
 const recordSchema = z.object({

@@ -4,7 +4,7 @@ import type { Problem } from "../../../core/problem.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { LossReviewRecord } from "../../state-machine/workflows/history-records.ts";
-import { reviewedRemovals, unreviewedLosses } from "../../state-machine/workflows/loss-review.ts";
+import { pendingRemovals, unreviewedLosses } from "../../state-machine/workflows/loss-review.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { FailoverHistoryRecorder } from "../store/history.ts";
@@ -58,7 +58,7 @@ export function startLossReview(options: LossReviewOptions): LossReview {
       const epochs = entries.flatMap(({ epoch, needsReview }) =>
         needsReview === true && epoch !== null ? [epoch] : [],
       );
-      const earlier = reviewedRemovals(reviews);
+      const earlier = pendingRemovals(reviews, clock.wall());
       const removeAt = new Date(Date.parse(clock.wall()) + GRACE_MS).toISOString();
       const removals = Object.entries(savedData).flatMap(([name, paths]) =>
         (paths ?? []).map(

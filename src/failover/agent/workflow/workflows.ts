@@ -226,6 +226,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
       ...history,
       awaitsApplication: options.plan.policy.hasApplicationStarted !== undefined,
       emptiesTables: options.fullPlan.workload.engine === "postgresql",
+      positionsShowRollback: (options.engine.replication?.restartedPrimaryCheck ?? "none") !== "none",
       workflows: workflows.map(({ value }) => value),
     });
     const entries = [...failovers, ...routineOperations];

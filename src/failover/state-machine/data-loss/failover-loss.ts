@@ -196,6 +196,7 @@ export function assessFailoverLoss(
     ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
     ...(restartedVoters.length === 0 ? {} : { restartedVoters }),
     ...(unprotected === undefined ? {} : { unprotected }),
+    ...(primaryPositions?.hasUnflushedCommits === true && { hasUnflushedCommits: true }),
     leaseRevision,
   };
 }

@@ -68,6 +68,8 @@ export interface LossAssessment {
   readonly restartedVoters?: readonly string[] | undefined;
   /** From the synchronous set. As with `restartedPrimary`, the failover proceeds, but the estimate is unknown. */
   readonly unprotected?: readonly string[] | undefined;
+  /** From the primary's published positions. */
+  readonly hasUnflushedCommits?: true | undefined;
   readonly leaseRevision: number | null;
 }
 

@@ -19,6 +19,8 @@ export interface PublishedLogPositions {
   readonly closesAtMs: number;
   /** Oldest first. Older samples are sparser. */
   readonly samples: readonly LogSample[];
+  /** From `MemberObservation`: the log may lack the latest acknowledged commits. */
+  readonly hasUnflushedCommits?: true | undefined;
 }
 
 export const LOG_SAMPLES_MAX = 16;

@@ -1,7 +1,8 @@
 // Tracks why a primary stops renewing its lease, from what its own site has seen. Pure.
 //
 // A cause is a fact about the time since the last successful renewal, and the next one clears it. Whatever remains when
-// another epoch begins explains the failover. If nothing remains, the cause is unknown.
+// another epoch begins explains the failover. If nothing remains, the cause is unknown. Once a cause has let the lease lapse,
+// later events are no causes: a site that is cut off may learn of the failover only hours later.
 import type { FailoverCause } from "../../../core/api/agent-workflows.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
 import { lacksRecentCommit } from "../lease-holder.ts";
@@ -11,6 +12,7 @@ import type { DecisionRecord } from "./decision-record.ts";
 /** docs/reference/formats.md lists them for users. */
 export type PrimaryCauseKind =
   | "database-exited"
+  | "database-restarted"
   | "cannot-commit"
   | "storage-failed"
   | "agent-stopped"
@@ -25,8 +27,8 @@ export interface PrimaryTerm {
   readonly epoch: number;
   /** At most one of each kind, oldest first. */
   readonly causes: readonly (FailoverCause & { readonly atMs: number })[];
-  /** After "released" and "replaced", whatever happens is a consequence. */
-  readonly phase: "serving" | "released" | "replaced";
+  /** Only a "serving" term gains causes. A "lapsed" one serves again after a successful renewal. */
+  readonly phase: "serving" | "lapsed" | "released" | "replaced";
   /** When the last successful renewal was sent. Null if this process has sent none. */
   readonly renewedAtMs: number | null;
   /** When the first of the renewals since then was sent. */
@@ -78,8 +80,9 @@ function withRenewals(term: PrimaryTerm, { previous, state, nowMs, lateMs }: Dec
   const renewedAtMs = before.pendingAttempts[0]?.sentAtMs;
   if (renewedAtMs !== undefined && holder.pendingAttempts.length === 0) {
     const causes = term.causes.filter(({ atMs }) => atMs > renewedAtMs);
-    return { ...term, causes, renewedAtMs, unansweredSinceMs: null };
+    return { ...term, phase: "serving", causes, renewedAtMs, unansweredSinceMs: null };
   }
+  if (term.phase === "lapsed") return term;
   if (holder.pendingAttempts.at(-1)?.nonce === before.pendingAttempts.at(-1)?.nonce) return term;
   // The time in which the agent did not run is not the store's.
   const unansweredSinceMs = term.unansweredSinceMs === null ? nowMs : term.unansweredSinceMs + lateMs;
@@ -103,10 +106,18 @@ function withObstacles(term: PrimaryTerm, decision: DecisionRecord): PrimaryTerm
   return withCause(term, "cannot-commit", words, nowMs);
 }
 
+function withLapse(term: PrimaryTerm, { state, nowMs }: DecisionRecord): PrimaryTerm {
+  const [first] = term.causes;
+  return first !== undefined && nowMs - (term.renewedAtMs ?? first.atMs) > state.settings.timings.silenceMs
+    ? { ...term, phase: "lapsed" }
+    : term;
+}
+
 export function advanceTerm(term: PrimaryTerm, decision: DecisionRecord): PrimaryTerm {
   const { event, state, nowMs } = decision;
   if (term.phase === "replaced") return term;
-  const next = term.phase === "serving" ? withRenewals(withObstacles(term, decision), decision) : term;
+  const observed = term.phase === "serving" ? withObstacles(term, decision) : term;
+  const next = term.phase === "released" ? term : withLapse(withRenewals(observed, decision), decision);
   if ((state.view?.epoch?.value.epoch ?? 0) > term.epoch) {
     const silentMs = next.renewedAtMs === null ? null : Math.round(nowMs - next.renewedAtMs);
     return { ...next, phase: "replaced", silentMs };

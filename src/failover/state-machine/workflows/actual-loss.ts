@@ -2,7 +2,7 @@
 //
 // A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
 // rollback can look like a crash. The count is therefore a lower bound, and after an expected loss a count of 0 also needs a log that
-// reaches the last position that the site published as the primary.
+// reaches the last position that the site published as the primary. A rollback to a later point cannot be noticed.
 import { formatPlural } from "../../../core/text/quantities.ts";
 import { describeUnprotected, splitUnprotected } from "../data-loss/failover-loss.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
@@ -18,6 +18,13 @@ export interface LossFinding {
 /** An opened epoch, and the one that its previous primary led. The epochs between them were abandoned. */
 export interface EpochChange extends EpochOpenedRecord {
   readonly fromEpoch: number;
+}
+
+/** What the old primary had published with its last renewal. */
+export interface PublishedEvidence {
+  /** Absent if there is none, or if the engine's positions do not advance with every write. */
+  readonly position?: number | undefined;
+  readonly hasUnflushedCommits?: true | undefined;
 }
 
 interface CombinedRejoin extends RejoinRecord {
@@ -86,16 +93,18 @@ export function actualLossOf(
   change: EpochChange,
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
-  publishedPosition?: number,
+  published: PublishedEvidence = {},
 ): LossFinding {
   const { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters, unprotected } = change;
   if (from === null) return unknownLoss("the previous primary was not recorded");
   const [ahead] = divergentStandbys(change, rejoins);
-  const noLoss = (evidence: string) => {
+  const noLoss = (evidence: string, verdict = "no loss") => {
     // A commit that was never flushed, or a row that was never logged, is in no log.
     if (unprotected !== undefined) return unknownLoss(describeUnprotected(unprotected));
+    if (published.hasUnflushedCommits === true)
+      return unknownLoss(`${evidence}, but commits that override synchronous_commit may have left no trace`);
     return ahead === undefined
-      ? countedLoss(0, `no loss: ${evidence}`)
+      ? countedLoss(0, `${verdict}: ${evidence}`)
       : unknownLoss(
           `${ahead.site} had transactions that ${from} lacked, so ${from} may have been rolled back`,
         );
@@ -128,10 +137,14 @@ export function actualLossOf(
   if (divergent === null)
     return unknownLoss(`the rejoin of ${from} could not count its divergent transactions: ${what}`);
   const hasPublishedLog =
-    logEnd?.branch === fromEpoch && logEnd.upTo >= (publishedPosition ?? Number.POSITIVE_INFINITY);
-  return isLossExpected && !hasPublishedLog
-    ? unknownLoss(
-        `${from} had no divergent transaction, which proves nothing if a disk was restored from a snapshot`,
+    logEnd?.branch === fromEpoch && logEnd.upTo >= (published.position ?? Number.POSITIVE_INFINITY);
+  if (!isLossExpected) return noLoss(`no transaction existed only on ${from}`);
+  return hasPublishedLog
+    ? noLoss(
+        `${from} returned with no transaction that ${to} lacks (a disk rollback to its last moments, or a session's unflushed commit, would not show)`,
+        "none found",
       )
-    : noLoss(`no transaction existed only on ${from}`);
+    : unknownLoss(
+        `${from} had no divergent transaction, which proves nothing if a disk was restored from a snapshot`,
+      );
 }

@@ -67,19 +67,32 @@ test("an epoch without a workflow is an automatic failover, whose divergent tran
   assert.equal(entries[1]?.unconfirmedTransactions, 3);
 });
 
-test("an asynchronous failover lost nothing if the old primary has its published log, and no divergent transaction", () => {
+test("after an expected loss, none is found only if the old primary's log can vouch for that", () => {
   const estimate = { ...loss.estimate, lastKnown: { position: 1_020, ageMs: 700 } };
-  const lossWith = (logEnd: RejoinRecord["logEnd"]) =>
+  const lossWith = (
+    logEnd: RejoinRecord["logEnd"],
+    assessed = {},
+    positionsShowRollback = true,
+    to = "london",
+  ) =>
     failoverHistory({
       workflows: [
-        flow("1-a", "failover", { proofs: [{ what: "", by: "london", loss: { ...loss, estimate } }] }),
+        flow("1-a", "failover", { proofs: [{ what: "", by: to, loss: { ...loss, estimate, ...assessed } }] }),
       ],
-      openedEpochs: [opened(1, "paris", null), opened(2, "london", "paris")],
+      openedEpochs: [opened(1, "paris", null), opened(2, to, "paris")],
       rejoins: [{ ...returned("paris", 2, 0), logEnd }],
+      positionsShowRollback,
     })[1]?.reallyLost;
-  assert.match(lossWith({ branch: 1, upTo: 1_020 })?.words ?? "", /^no loss/);
+  const complete = { branch: 1, upTo: 1_020 };
+  assert.match(
+    lossWith(complete)?.words ?? "",
+    /^none found: paris returned with no transaction .* rollback/,
+  );
   for (const logEnd of [{ branch: 1, upTo: 1_019 }, { branch: 0, upTo: 2_000 }, undefined])
     assert.equal(lossWith(logEnd), null);
+  assert.equal(lossWith(complete, {}, false), null, "a volume's position proves nothing");
+  for (const to of ["london", "paris"])
+    assert.equal(lossWith(complete, { hasUnflushedCommits: true }, true, to), null);
 });
 
 test("a loss is 0 only if no site had a transaction that the new primary lacks, and an unknown one has a reason", () => {

@@ -65,6 +65,8 @@ export interface FailoverHistoryRecords extends ExplanationRecords {
   readonly awaitsApplication?: boolean;
   /** Every new epoch empties the unprotected tables, as with PostgreSQL's unlogged tables. */
   readonly emptiesTables?: boolean;
+  /** A log position advances with every write. That of a volume does not. */
+  readonly positionsShowRollback?: boolean;
   readonly applicationStarts?: readonly ApplicationStartRecord[];
   readonly forcedRecoveries?: readonly ForcedRecovery[];
 }
@@ -87,6 +89,7 @@ export function failoverHistory({
   rejoins,
   awaitsApplication = false,
   emptiesTables = false,
+  positionsShowRollback = false,
   applicationStarts = [],
   forcedRecoveries = [],
   ...explanationRecords
@@ -126,7 +129,11 @@ export function failoverHistory({
     });
   const workflowEntries = workflows.map((workflow): FailoverHistoryEntry => {
     const openedEpoch = epochByWorkflow.get(workflow.id) ?? null;
-    return withRejoins(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
+    return withRejoins(
+      workflowEntry(workflow, openedEpoch, rejoins, positionsShowRollback),
+      openedEpoch,
+      rejoins,
+    );
   });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries]
@@ -322,6 +329,7 @@ function workflowEntry(
   workflow: WorkflowRecord,
   openedEpoch: EpochChange | null,
   rejoins: readonly RejoinRecord[],
+  positionsShowRollback: boolean,
 ): FailoverHistoryEntry {
   const { request, proofs } = workflow;
   const loss = proofs.findLast((proof) => proof.loss !== undefined)?.loss ?? null;
@@ -354,12 +362,10 @@ function workflowEntry(
       ? { reallyLost: null }
       : hasUncleanHandover(proofs)
         ? unknownLoss(UNSAVED_STATE)
-        : actualLossOf(
-            openedEpoch,
-            isSwitchover || (loss?.complete ?? false),
-            rejoins,
-            loss?.estimate.lastKnown?.position,
-          )),
+        : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins, {
+            position: positionsShowRollback ? loss?.estimate.lastKnown?.position : undefined,
+            hasUnflushedCommits: loss?.hasUnflushedCommits,
+          })),
     steps: proofs.map(({ what, by }, index) => ({ step: steps[index]?.kind ?? "", what, by })),
   };
 }

@@ -25,20 +25,23 @@ function isKnownLossBeyond(
 export const describeRemoval = ({ site, path, removeAt }: SavedDataRemoval): string =>
   `${site} removes ${path} from its agent's directory after ${removeAt}`;
 
-export const reviewedRemovals = (reviews: readonly LossReviewRecord[]): SavedDataRemoval[] =>
-  reviews.flatMap(({ removals = [] }) => removals);
+/** The removals whose grace period has yet to end. `now` is RFC 3339. */
+export const pendingRemovals = (reviews: readonly LossReviewRecord[], now: string): SavedDataRemoval[] =>
+  reviews.flatMap(({ removals = [] }) => removals).filter(({ removeAt }) => removeAt > now);
 
-/** `now` is RFC 3339. */
-export const removablePaths = (
+/** A name can be used again, so only the last review of a path counts, and only for what has not changed since. */
+export function isRemovalDue(
   reviews: readonly LossReviewRecord[],
-  site: string,
+  { site, path, changedAtMs }: { readonly site: string; readonly path: string; readonly changedAtMs: number },
   now: string,
-): Set<string> =>
-  new Set(
-    reviewedRemovals(reviews).flatMap((removal) =>
-      removal.site === site && removal.removeAt <= now ? removal.path : [],
-    ),
-  );
+): boolean {
+  const last = reviews
+    .flatMap(({ at, removals = [] }) => removals.map((removal) => ({ ...removal, at })))
+    .filter((removal) => removal.site === site && removal.path === path)
+    .toSorted((a, b) => a.at.localeCompare(b.at))
+    .at(-1);
+  return last !== undefined && last.removeAt <= now && changedAtMs <= Date.parse(last.at);
+}
 
 const reviewEntry = ({
   epochs,

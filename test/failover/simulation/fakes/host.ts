@@ -52,6 +52,7 @@ function simulatedFiles({ machine, clock }: SimulatedProcess): HostFiles {
       ...new Set(pathsUnder(machine, path).map((each) => each.slice(path.length + 1).split("/")[0] ?? "")),
     ],
     hasSymbolicLinks: async () => false,
+    changedAtMs: async () => 0,
     removeTree: async (path) => removeFiles(machine, path),
     rename: (from, to) =>
       write(from, () => {
