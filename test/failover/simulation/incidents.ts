@@ -1,6 +1,5 @@
 // Incidents that fix a run's plan, faults and commands. The seed still chooses all timing. Any change to the agent changes what a
 // random seed does, whereas an incident keeps leading to the same corner of the protocol.
-import assert from "node:assert/strict";
 import type { Stage } from "./nemesis.ts";
 import type { Setup } from "./scenario.ts";
 import { APPLY_INCIDENTS } from "./apply-incidents.ts";
@@ -24,11 +23,16 @@ const ACCEPT_LOSS = { kind: "failover", allowDataLoss: true, to: "frankfurt" } a
 /** Several times what an agent needs to find damage and to hand over. */
 const WATCH_MS = 40_000;
 
-/** Waits, and throws unless that site is then the primary, after so many changes since the bootstrap. */
-async function expectPrimary({ epoch, sleep }: Stage, site: string, changeCount: number): Promise<void> {
+/** Waits, and requires that this site is then the primary, after so many changes since the bootstrap. */
+async function expectPrimary(
+  { epoch, sleep, violate }: Stage,
+  site: string,
+  changeCount: number,
+): Promise<void> {
   await sleep(WATCH_MS);
   const { phase, primary, epoch: number } = epoch();
-  assert.deepEqual({ phase, primary, number }, { phase: "opened", primary: site, number: 1 + changeCount });
+  if (phase !== "opened" || primary !== site || number !== 1 + changeCount)
+    violate("wrong primary", `epoch ${number} is ${phase} at ${primary}, not ${1 + changeCount} at ${site}`);
 }
 
 export const INCIDENTS = {

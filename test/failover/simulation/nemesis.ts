@@ -5,7 +5,7 @@ import { type Cluster, type Site } from "./cluster.ts";
 import { raftAt, storeServerAt } from "./fakes/store-server.ts";
 import { type FaultName, FAULTS, FILE_FAULTS, type Heal, SITE_FAULTS } from "./faults.ts";
 import type { Operator, Request } from "./operator.ts";
-import type { Oracle } from "./oracle.ts";
+import type { Oracle, Violate } from "./oracle.ts";
 
 export interface InjectedFault {
   readonly name: FaultName;
@@ -20,6 +20,7 @@ export interface NemesisOptions {
   readonly cluster: Cluster;
   readonly oracle: Oracle;
   readonly operator: Operator;
+  readonly violate: Violate;
   readonly sleep: (ms: number) => Promise<void>;
   /** Resolves to the site of the next milestone of that kind, or of one of the next few, or to null after `ms`. */
   readonly nextMilestone: (ms: number, kind?: RegExp) => Promise<Site | null>;
@@ -44,6 +45,7 @@ export interface Stage extends Pick<NemesisOptions, "cluster" | "oracle" | "oper
   /** Whether some member of the store has that site's seal. */
   readonly hasStoredSeal: (site: string) => boolean;
   readonly epoch: () => Partial<EpochRecord>;
+  readonly violate: Violate;
   readonly sleep: (ms: number) => Promise<void>;
 }
 
@@ -74,7 +76,7 @@ const RECOVERY_STAGES = [
 
 /** Resolves when only the lasting faults are left. */
 export async function injectFaults(
-  { cluster, oracle, operator, sleep, nextMilestone }: NemesisOptions,
+  { cluster, oracle, operator, violate, sleep, nextMilestone }: NemesisOptions,
   style: "mix" | "incident" | ((stage: Stage) => Promise<void>),
 ): Promise<Injection> {
   const { world, sites, scenario } = cluster;
@@ -232,6 +234,7 @@ export async function injectFaults(
       hasStoredSeal: (name) =>
         sites.some(({ machine }) => storeServerAt(machine)?.entries.has(`state/seal/${name}`)),
       epoch: () => latestEpoch(cluster),
+      violate,
       sleep,
     });
   }

@@ -85,6 +85,18 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     incident: "source-lost-in-rewind",
     edits: [["failover/agent/standby/rewrite-data.ts", "hasNewerEpoch,", "() => false,"]],
   },
+  /** A primary that could not open a database kept its role. */
+  "ignored-damage": {
+    incident: "damaged-primary",
+    edits: [
+      ["failover/agent/readiness/engine-check.ts", "checks.databases?.damage(process) ?? null", "null"],
+    ],
+  },
+  /** Sites that could not store a write passed the primary role back and forth. */
+  "endless-handover": {
+    incident: "no-site-can-write",
+    edits: [["failover/state-machine/workflows/storage-handover.ts", "|| !hasFailedAsPrimary", "|| true"]],
+  },
   /** Two sites joined a store of two voters at once, and took its quorum (2f23e0ae). */
   "concurrent-joins": {
     incident: "four-sites-return",

@@ -38,9 +38,7 @@ export interface SimulationResult {
   readonly epochCount: number;
 }
 
-interface Run extends NemesisOptions {
-  readonly violate: Violate;
-}
+type Run = NemesisOptions;
 
 const WRITE_EVERY_MS = 200;
 const POLL_MS = 250;
