@@ -183,9 +183,9 @@ export const FAILOVER_ERRORS = {
   FILES_LOST: {
     exitCodes: [],
     meaning:
-      "Database files were missing or corrupt at this site. WAL replay and a rewind can recreate such files without all of their rows, so the problem stays even if every database opens again. It clears by itself only on a primary whose files are put back, or whose damaged database is dropped, before its server or agent restarts. The site is no switchover target, and is promoted only if no other site has every acknowledged commit.",
+      "Database files were missing or corrupt at this site. WAL replay and a rewind can recreate such files without all of their rows, so the problem stays even if every database opens again. It clears by itself once the affected databases are dropped, and on a primary whose files are put back before its server or agent restarts. The site is no switchover target, and is promoted only if no other site has every acknowledged commit.",
     remedy:
-      "On the primary, run 'outlast switchover' first. Then run 'outlast reinitialise SITE --reason TEXT'. If every site has lost the files, restore a backup.",
+      "On the primary, run 'outlast switchover' first. Then run 'outlast reinitialise SITE --reason TEXT'. If every site has lost the files, drop the affected databases or restore a backup.",
   },
   FIREWALL_BYPASSED: {
     exitCodes: [1, 3],
@@ -338,7 +338,7 @@ export const FAILOVER_ERRORS = {
   STORAGE_DAMAGED: {
     exitCodes: [],
     meaning:
-      "A new connection to the server or to one of its databases fails, because a file or directory is missing, unreadable, read-only or corrupt. Open sessions may still work. With automatic failover, a primary hands over without data loss to a standby that has just opened the same databases and has caught up. It stays if there is none, if that standby's own storage failed when it was last the primary and this primary has not worked for ten minutes since, or if only some databases are damaged and the new primary would lack the synchronous standbys to commit. A damaged standby is no switchover target, and is promoted only if no other site has every acknowledged commit.",
+      "The server, a database or a tablespace with permanent tables cannot be opened, because a file or directory is missing, unreadable, read-only or corrupt. Open sessions may still work. With automatic failover, a primary hands over without data loss to a standby that has just opened the same databases and has caught up. It stays if there is none, if that standby's own storage failed when it was last the primary and this primary has not worked for ten minutes since, or if only some databases are damaged and the new primary would lack the synchronous standbys to commit. A damaged standby is no switchover target, and is promoted only if no other site has every acknowledged commit.",
     remedy:
       "On the primary, run 'outlast switchover' first. Then repair the disk or restore access to the files. If files are lost, run 'outlast reinitialise SITE --reason TEXT'. If every site has lost them, restore a backup.",
   },

@@ -41,9 +41,12 @@ export type PeerLogin =
   | { readonly kind: "answered"; readonly problems: readonly Problem[] };
 
 /** Files that only some clients need are missing, unreadable or corrupt. */
-export interface DatabaseDamage extends StorageDamage {
-  /** Empty if the damage belongs to no one database, like a missing tablespace. */
+export interface DatabaseDamage extends Pick<StorageDamage, "cause"> {
   readonly databases: readonly string[];
+  /** The two latest attempts to open one of them have both found damage. */
+  readonly isConfirmed: boolean;
+  /** Identifies those whose files are missing or corrupt. A database that is created again has another ID. */
+  readonly lostIds: readonly string[];
 }
 
 /** Checks that each database can be opened and used with the files, locales and libraries of this site. */
@@ -59,6 +62,8 @@ export interface DatabaseChecks {
   examineNamed(databases: readonly string[], signal: AbortSignal): Promise<readonly Problem[]>;
   /** From the latest results for that process of the engine; null if they show none. */
   damage(processIdentity: string): DatabaseDamage | null;
+  /** The IDs of all databases in the latest list, or null if there has been none. */
+  listedIds(): readonly string[] | null;
 }
 
 export interface EngineChecks {

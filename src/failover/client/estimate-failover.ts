@@ -71,6 +71,7 @@ export function previewFailover(
   plan: Pick<Plan, "sites" | "workload">,
   responses: readonly SiteResponse[],
   { rpo, failoverLoss, sites }: Pick<WorkloadStatus, "rpo" | "failoverLoss" | "sites">,
+  deposesPrimary = false,
 ): LossPreview {
   const current = currentEpochOf(responses);
   if (current === null || !isEpochFresh(current)) {
@@ -89,6 +90,7 @@ export function previewFailover(
       return { refused: noPromotableSiteRefusal(primary) };
     if (
       !hasColdSite &&
+      !deposesPrimary &&
       hasStorageFailed(sites.find(({ site }) => site === primary)?.problems ?? []) &&
       sites.some(({ canTakeOver }) => canTakeOver === "yes")
     )

@@ -93,7 +93,10 @@ export function buildWorkloadStatus(
   const failedDrill = lastDrill?.failed === true ? lastDrill.summary : null;
   const sites = withStorageRemedies(
     plan.sites.map(({ name }) => siteStatus(plan, name, responses, assessment)),
-    currentEpoch?.record.primary ?? null,
+    currentEpoch?.record ?? null,
+    "acknowledgements" in plan.strategy && plan.strategy.whenReplicaLost !== "continue"
+      ? (plan.strategy.acknowledgements ?? 0)
+      : 0,
   );
   return assessment.amend({
     name: plan.name,

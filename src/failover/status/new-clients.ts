@@ -9,14 +9,18 @@ import type { SiteResponse } from "./site-response.ts";
 
 const STOPS_CLIENTS: readonly ErrorCode[] = [
   "STORAGE_DAMAGED",
-  "DATABASE_UNUSABLE",
   "NEW_CONNECTION_FAILS",
   "READ_ONLY_BY_SETTING",
 ];
 
+/** The other causes of DATABASE_UNUSABLE, such as the missing library of an extension, fail only the queries that need it. */
+const isFailureToOpen = ({ code, what }: Problem): boolean =>
+  code === "DATABASE_UNUSABLE" && / cannot (?:be opened:|connect with) /.test(what);
+
 /** CONNECTIONS_EXHAUSTED is only a warning on a primary, because it says nothing against the site. */
 const stopsClients = (problem: Problem): boolean =>
-  problem.code === "CONNECTIONS_EXHAUSTED" || (isFailing(problem) && STOPS_CLIENTS.includes(problem.code));
+  problem.code === "CONNECTIONS_EXHAUSTED" ||
+  (isFailing(problem) && (STOPS_CLIENTS.includes(problem.code) || isFailureToOpen(problem)));
 
 /** Returns null if nothing is known against new clients. */
 export function newClientDoubt(

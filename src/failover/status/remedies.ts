@@ -2,6 +2,8 @@
 import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
+import { reseedRefusal } from "../state-machine/workflows/reseed-rules.ts";
+import type { ReportedEpoch } from "./current-epoch.ts";
 import type { SiteResponse } from "./site-response.ts";
 import { storeMemberProblem } from "./store-contact.ts";
 import type { SiteStatus } from "./workload-status.ts";
@@ -50,20 +52,36 @@ function corruptPageProblems({ site, member: { observed }, recovery }: AgentStat
 const isLoss = ({ code }: Problem): boolean => code === "FILES_LOST";
 const isDamage = (problem: Problem): boolean => problem.code === "STORAGE_DAMAGED" || isLoss(problem);
 
-/** Names only commands that would be accepted now, and no reseed that would copy the damage. */
-export function withStorageRemedies(sites: readonly SiteStatus[], primary: string | null): SiteStatus[] {
+/**
+ * Names only commands that would be accepted now, no reseed that would copy the damage, and no switchover after which commits
+ * would wait for the damaged site. `standbysNeeded` is the number of standbys without which a primary cannot commit.
+ */
+export function withStorageRemedies(
+  sites: readonly SiteStatus[],
+  epoch: ReportedEpoch | null,
+  standbysNeeded: number,
+): SiteStatus[] {
+  const primary = epoch?.primary ?? null;
   const hasSoundPrimary = sites.some(({ site, problems }) => site === primary && !problems.some(isDamage));
   const hasSuccessor = sites.some(({ canTakeOver }) => canTakeOver === "yes");
+  const spareStandbyCount = sites.filter(({ role }) => role === "standby").length - 1;
   function remedyAt({ site, problems }: SiteStatus, repair: string): string {
     const reseed = `run 'outlast reinitialise ${site} --reason TEXT'`;
     const isLost = problems.some(isLoss);
     const asStandby = isLost ? reseed : `${repair}, or ${reseed}`;
-    if (site !== primary && hasSoundPrimary) return asStandby;
-    if (site !== primary)
+    if (site === primary) {
+      if (!hasSuccessor)
+        return `no standby can take over now: ${repair}; if every site has lost them, drop the database or restore a backup (docs/how-to/restore.md)`;
+      if (spareStandbyCount < standbysNeeded)
+        return `${repair}; a new primary could not commit without this site, so a switchover needs another standby or whenReplicaLost: continue`;
+      return `run 'outlast switchover'${spareStandbyCount < (epoch?.acknowledgements ?? 0) ? "" : `, then ${asStandby}`}`;
+    }
+    if (!hasSoundPrimary || epoch === null || primary === null)
       return isLost ? "reseed this site once a site with sound files is the primary" : repair;
-    return hasSuccessor
-      ? `run 'outlast switchover', then ${asStandby}`
-      : `no standby can take over now: ${repair}; if every site has lost them, drop the database or restore a backup (docs/how-to/restore.md)`;
+    if (reseedRefusal(site, primary, { ...epoch, primary }) === null) return asStandby;
+    return isLost
+      ? "reseed this site once commits no longer need it as a synchronous standby (docs/how-to/failover.md#reinitialise-a-standby)"
+      : repair;
   }
   return sites.map((site) => ({
     ...site,

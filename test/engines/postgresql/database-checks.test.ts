@@ -1,7 +1,7 @@
 // The check that every user database can be used on this host, against a real server whose catalogs are edited to refer to
 // things that the host lacks.
 import assert from "node:assert/strict";
-import { chmodSync } from "node:fs";
+import { chmodSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { MemberSpec } from "../../../src/engines/contracts/engine.ts";
@@ -94,6 +94,57 @@ test("a database whose files the server may not read impairs the site", () =>
     chmodSync(directory, 0);
     const found = await problems().finally(() => chmodSync(directory, 0o700));
     assert.match(found, /^last-resort: database shop cannot be opened: .*Permission denied/);
+  }));
+
+test("a missing or unreadable tablespace is damage only if it holds a permanent table", () =>
+  withShop(async () => {
+    await sql("postgres", "SET allow_in_place_tablespaces = on", "CREATE TABLESPACE fast LOCATION ''");
+    const [{ oid } = {}] = await server.sql("SELECT oid FROM pg_tablespace WHERE spcname = 'fast'");
+    const [directory, aside] = [join(server.data, "pg_tblspc", String(oid)), join(server.data, "aside")];
+    const whileMissing = () => {
+      renameSync(directory, aside);
+      return problems().finally(() => renameSync(aside, directory));
+    };
+    const whileUnreadable = () => {
+      chmodSync(directory, 0);
+      return problems().finally(() => chmodSync(directory, 0o700));
+    };
+    assert.deepEqual([await whileMissing(), await whileUnreadable()], ["", ""]);
+    await sql("shop", "CREATE TABLE t (id int) TABLESPACE fast", "CHECKPOINT");
+    assert.equal(await problems(), "");
+    assert.match(
+      await whileMissing(),
+      /^last-resort: the directory of database shop in tablespace fast is missing/,
+    );
+    assert.match(
+      await whileUnreadable(),
+      /^last-resort: database shop cannot read a tablespace: .*Permission denied.*make the files readable/,
+    );
+  }));
+
+test("damage is confirmed only while the latest two attempts have found it", () =>
+  withShop(async () => {
+    const [{ oid } = {}] = await server.sql("SELECT oid FROM pg_database WHERE datname = 'shop'");
+    const [map, aside] = [
+      join(server.data, "base", String(oid), "pg_filenode.map"),
+      join(server.data, "aside"),
+    ];
+    const checks = postgresqlDatabaseChecks(member, systemClock);
+    await until("the databases are checked", 60_000, () => checks.examine("process", within(10_000)));
+    const isConfirmedAfter = async (signal: AbortSignal) => {
+      await checks.examineNamed(["shop"], signal);
+      return checks.damage("process")?.isConfirmed;
+    };
+    renameSync(map, aside);
+    try {
+      assert.equal(await isConfirmedAfter(within(10_000)), false);
+      assert.equal(await isConfirmedAfter(within(10_000)), true);
+      assert.equal(await isConfirmedAfter(AbortSignal.abort()), false);
+      assert.deepEqual(checks.damage("process")?.lostIds, [String(oid)]);
+      assert.ok(checks.listedIds()?.includes(String(oid)));
+    } finally {
+      renameSync(aside, map);
+    }
   }));
 
 test("a login trigger does not run for the check, on a server that has them", () =>

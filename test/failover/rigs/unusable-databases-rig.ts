@@ -8,12 +8,7 @@ import { hostileEnvironment } from "../../support/rig/hostile-environment.ts";
 import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
 import { startSiteShell } from "../../support/rig/site-shell.ts";
 import { RIG_SITES, type RigSiteName } from "../../support/rig/sites.ts";
-import {
-  administer,
-  rigMemberDirectory,
-  USER_DATABASE_AGENTS,
-  withUserDatabases,
-} from "../../support/rig/user-databases.ts";
+import { administer, USER_DATABASE_AGENTS, withUserDatabases } from "../../support/rig/user-databases.ts";
 import { until } from "../../support/until.ts";
 
 const [, directory = ""] = process.argv.slice(2);
@@ -54,23 +49,19 @@ const servingSite = (except: RigSiteName) =>
     return statuses.find((status) => status?.recovery?.fenceOpenFor != null)?.site ?? null;
   });
 
-/** Returns the tablespace's OID. */
-async function createDatabases(): Promise<string> {
+async function createDatabases(): Promise<void> {
   const sql = (database: string, ...statements: string[]) =>
     administer(directory, "paris", database, ...statements);
   const { rows } = await sql("postgres", "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'");
   for (const name of ["auto_explain.so", "pg_buffercache.so"])
     await cp(join(rows[0].setting, name), join(LIBRARIES, name));
-  const created = await sql(
+  await sql(
     "postgres",
     `CREATE DATABASE shop TEMPLATE template0 LOCALE '${LOCALE}'`,
     ...["columns", "preloading", "extended"].map((name) => `CREATE DATABASE ${name}`),
     `ALTER DATABASE preloading SET session_preload_libraries = '${LIBRARIES}/auto_explain'`,
     "CREATE ROLE audited LOGIN",
     `ALTER ROLE audited SET session_preload_libraries = '${LIBRARIES}/auto_explain'`,
-    "SET allow_in_place_tablespaces = on",
-    "CREATE TABLESPACE fast LOCATION ''",
-    "SELECT oid FROM pg_tablespace WHERE spcname = 'fast'",
   );
   await sql(
     "shop",
@@ -86,7 +77,6 @@ async function createDatabases(): Promise<string> {
     `CREATE FUNCTION pages() RETURNS SETOF record AS '${LIBRARIES}/pg_buffercache', 'pg_buffercache_pages' LANGUAGE c`,
     "ALTER EXTENSION plpgsql ADD FUNCTION pages()",
   );
-  return String(created.rows[0].oid);
 }
 
 async function drill(agents: RigAgents) {
@@ -97,21 +87,9 @@ async function drill(agents: RigAgents) {
   if ((await agents.untilHealthy(2 * WAIT_MS)).primary !== "paris") await agents.moveTo("paris");
 
   await hide("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
-  const oid = await createDatabases();
+  await createDatabases();
   const switchover = await outlast("switchover", "--to", "frankfurt");
-  const tablespace = join(rigMemberDirectory(directory, "frankfurt"), "data/pg_tblspc", oid);
-  await until(
-    "frankfurt has the tablespace",
-    WAIT_MS,
-    async () => (await shell.run("frankfurt", `ls ${tablespace}/PG_*`)).code === 0 || null,
-  );
-  await hide("frankfurt", tablespace);
-  const causes = [
-    ...(await causesAt("frankfurt", "DATABASE_UNUSABLE", 5)),
-    ...(await causesAt("frankfurt", "STORAGE_DAMAGED", 1)),
-  ];
-  await restore("frankfurt", tablespace);
-  await administer(directory, "paris", "postgres", "DROP TABLESPACE fast", "CHECKPOINT"); // a restart rejects an in-place tablespace
+  const causes = await causesAt("frankfurt", "DATABASE_UNUSABLE", 5);
   const standbyStatus = await outlast("status", "--timeout", "3000");
 
   await until("only london is synchronous", WAIT_MS, async () => {
@@ -122,7 +100,6 @@ async function drill(agents: RigAgents) {
   const promoted = await servingSite("paris");
   await agents.comeBack("paris");
   await restore("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
-  await outlast("reinitialise", "frankfurt", "--reason", "its tablespace was missing");
   await statusWithExitCode(0);
 
   await hide("london", LOCALE_DIRECTORY);

@@ -92,6 +92,18 @@ export const INCIDENTS = {
       await expectPrimary(stage, "frankfurt", 1);
     },
   },
+  /** Only an epoch that no handover began waits for the previous lease. */
+  "deposed-damaged-primary": {
+    ...THREE_SITES,
+    strategy: MANUAL,
+    async play(stage) {
+      stage.fail("damaged database", "paris");
+      await expectPrimary(stage, "paris", 0);
+      stage.command({ kind: "failover", deposePrimary: true, to: "frankfurt" });
+      await stage.until(() => stage.epoch().after != null);
+      await expectPrimary(stage, "frankfurt", 1);
+    },
+  },
   "damaged-primary-in-pause": {
     ...THREE_SITES,
     async play(stage) {

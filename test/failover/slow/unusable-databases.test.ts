@@ -1,4 +1,4 @@
-// Three PostgreSQL sites whose hosts differ in locales, libraries and directories. The agents run in a hostile environment.
+// Three PostgreSQL sites whose hosts differ in locales and libraries. The agents run in a hostile environment.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 import { runRig } from "../../support/rig/run-rig.ts";
@@ -16,14 +16,13 @@ describe("a site that cannot serve every database", () => {
     result = line;
   });
 
-  test("reports each missing locale, library and tablespace directory", () => {
+  test("reports each missing locale and library", () => {
     const causes = result.causes.join("\n");
     assert.match(causes, /database shop cannot be opened: database locale is incompatible/);
     assert.match(causes, /database columns uses a collation that cannot be loaded: .*xx_XX/);
     assert.match(causes, /database preloading cannot be opened: .*auto_explain/);
     assert.match(causes, /role audited cannot connect with session_preload_libraries/);
     assert.match(causes, /database extended uses the extension plpgsql, whose library .*pg_buffercache/);
-    assert.match(causes, /the directory of tablespace fast is missing/);
   });
 
   test("fails the status check, as a standby and as the primary", () => {

@@ -181,7 +181,12 @@ async function previewLoss(
 ): Promise<LossPreview> {
   const lost = lostSitesOf(options);
   if (lost === undefined)
-    return previewFailover(plan, responses, aggregateStatus(plan, responses, { wall: clock.wall() }));
+    return previewFailover(
+      plan,
+      responses,
+      aggregateStatus(plan, responses, { wall: clock.wall() }),
+      options.deposePrimary,
+    );
   const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
   const { what, needsLossAccepted = true } = await requestStoreRebuild(session, survivor, request);
   return { expectedLoss: what, needsReason: true, needsLossAccepted };

@@ -8,7 +8,7 @@ import { OUTLAST_DATABASE } from "../layout.ts";
 
 /** A connection limit of -2 marks a database whose DROP DATABASE was interrupted. */
 export const DATABASE_LIST_SQL = `SELECT json_build_object(
-  'databases', (SELECT coalesce(json_agg(json_build_object('name', datname, 'version', concat(d.oid, ' ', d.xmin, ' ', d.ctid),
+  'databases', (SELECT coalesce(json_agg(json_build_object('name', datname, 'id', d.oid::text, 'version', concat(d.xmin, ' ', d.ctid),
       'settings', (SELECT json_agg(setconfig ORDER BY setrole) FROM pg_db_role_setting WHERE setdatabase = d.oid)::text) ORDER BY datname), '[]')
     FROM pg_database d WHERE datallowconn AND datconnlimit <> -2 AND datname <> '${OUTLAST_DATABASE}'),
   'preloads', (SELECT coalesce(json_agg(DISTINCT jsonb_build_object('role', rolname, 'setting', setting)), '[]')
@@ -16,8 +16,7 @@ export const DATABASE_LIST_SQL = `SELECT json_build_object(
     WHERE rolcanlogin AND setting ~ '^(session|local)_preload_libraries='
       AND (setdatabase = 0 OR setdatabase IN (SELECT oid FROM pg_database WHERE datallowconn))),
   'hasLoginTriggers', current_setting('event_triggers', true) IS NOT NULL,
-  'missingTablespaces', (SELECT coalesce(json_agg(spcname ORDER BY spcname), '[]') FROM pg_tablespace t WHERE t.oid >= 16384
-    AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_tblspc/' || t.oid, true, false) AS entry WHERE entry ~ '^PG_'))
+  'ids', (SELECT json_agg(oid::text) FROM pg_database)
 )::text AS facts`;
 
 /**
@@ -30,14 +29,28 @@ WHERE datallowconn AND coalesce(length(pg_read_binary_file(concat(
     current_setting('server_version_num')::int / 10000, '_', catalog_version_no) END,
   '/', oid, '/pg_filenode.map'), 0, 1, true)), 0) = 0`;
 
+/**
+ * Runs in the database. Names the tablespaces that hold its permanent relations but none of its files, and fails if one cannot be
+ * read. Only pg_class shows which are in use: pg_shdepend lists no relation that has files.
+ */
+export const MISSING_TABLESPACES_SQL = `WITH used AS MATERIALIZED (
+  SELECT oid, spcname FROM pg_tablespace t WHERE oid >= 16384
+    AND EXISTS (SELECT FROM pg_class WHERE reltablespace = t.oid AND relpersistence = 'p' AND relfilenode <> 0)
+) SELECT spcname AS name FROM used, pg_control_system() WHERE NOT EXISTS (SELECT FROM pg_ls_dir(concat(
+  'pg_tblspc/', used.oid, '/PG_', current_setting('server_version_num')::int / 10000, '_', catalog_version_no,
+  '/', (SELECT oid FROM pg_database WHERE datname = current_database())), true, false)) ORDER BY name`;
+
 export const databaseList = z.object({
-  /** `version` and `settings` change if the database is recreated or altered. */
-  databases: z.array(z.object({ name: z.string(), version: z.string(), settings: z.string().nullable() })),
+  /** `version` and `settings` change if the database is altered. */
+  databases: z.array(
+    z.object({ name: z.string(), id: z.string(), version: z.string(), settings: z.string().nullable() }),
+  ),
   /** Libraries that only the sessions of one role load. */
   preloads: z.array(z.object({ role: z.string(), setting: z.string() })),
   /** Whether this version of the server has them. */
   hasLoginTriggers: z.boolean(),
-  missingTablespaces: z.array(z.string()),
+  /** The OIDs of all databases, including those that are closed to clients. */
+  ids: z.array(z.string()),
 });
 export type DatabaseList = z.infer<typeof databaseList>;
 
@@ -105,13 +118,11 @@ export const unusableDatabaseProblem = (cause: string): Problem =>
     "install the missing locale or library on this site; PostgreSQL may need 'outlast restart' to see a new locale",
   );
 
-export const tablespaceProblems = ({ missingTablespaces }: DatabaseList): Problem[] =>
-  missingTablespaces.map((name) =>
-    storageDamageProblem({
-      cause: `the directory of tablespace ${name} is missing or empty`,
-      hasLostFiles: true,
-    }),
-  );
+export const missingTablespaceProblem = (database: string, tablespace: string): Problem =>
+  storageDamageProblem({
+    cause: `the directory of database ${database} in tablespace ${tablespace} is missing or empty`,
+    hasLostFiles: true,
+  });
 
 export function databaseProblems(database: string, facts: DatabaseFacts): Problem[] {
   const libraries = facts.missingLibraries.map(({ extension, library }) =>

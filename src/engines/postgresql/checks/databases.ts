@@ -21,7 +21,8 @@ import {
   databaseList,
   databaseProblems,
   MISSING_MAPS_SQL,
-  tablespaceProblems,
+  MISSING_TABLESPACES_SQL,
+  missingTablespaceProblem,
   unusableDatabaseProblem,
 } from "./database-facts.ts";
 
@@ -34,7 +35,7 @@ interface Subject {
   /** Changes if an earlier result no longer applies. */
   readonly key: string;
   /** Absent if the subject is a role's settings. */
-  readonly database?: string;
+  readonly database?: { readonly name: string; readonly id: string };
   /** Resolves to null if the check was inconclusive. */
   readonly check: (signal: AbortSignal) => Promise<readonly Problem[] | null>;
 }
@@ -43,6 +44,8 @@ interface SubjectState {
   readonly problems: readonly Problem[] | null;
   /** `problems` is the result for the engine's present process, whose data may have been replaced. */
   readonly isCurrent: boolean;
+  /** Consecutive attempts that found damage. An inconclusive one ends the series. */
+  readonly damageCount: number;
   readonly dueAtMs: number;
   /** Consecutive attempts that timed out. */
   readonly timeouts: number;
@@ -94,6 +97,7 @@ function failureProblems(
 
 export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): PostgresqlDatabaseChecks {
   let databaseListing: DatabaseList | null = null;
+  let listProblems: readonly Problem[] = [];
   let states = new Map<string, SubjectState>();
   let checkedProcess: string | null = null;
   let previousSuspects: readonly string[] = [];
@@ -109,6 +113,11 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
         reply,
       );
     const facts = databaseFacts.parse(JSON.parse(String(reply.value[0]?.["facts"])));
+    const tablespaces = await query(MISSING_TABLESPACES_SQL);
+    if (tablespaces.kind !== "done")
+      return failureProblems(`database ${name} cannot read a tablespace`, tablespaces);
+    if (tablespaces.value.length > 0)
+      return tablespaces.value.map((row) => missingTablespaceProblem(name, String(row["name"])));
     const compared =
       facts.collations.length === 0 ? reply : await query(compareWithCollationsSql(facts.collations));
     return compared.kind === "done"
@@ -126,7 +135,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   const subjectsOf = ({ databases, preloads }: DatabaseList): Subject[] => [
     ...databases.map((each) => ({
       key: JSON.stringify(each),
-      database: each.name,
+      database: each,
       check: (signal: AbortSignal) => checkDatabase(each.name, signal),
     })),
     ...preloads.map((each) => ({
@@ -139,11 +148,17 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     const reply = await connection.query({ text: DATABASE_LIST_SQL, readOnly: true }, signal);
     if (reply.kind === "done")
       databaseListing = databaseList.parse(JSON.parse(String(reply.value[0]?.["facts"])));
+    // The check of the server reports a connection that fails.
+    const hasFailed = reply.kind !== "done" && reply.failure.code !== "NO_CONNECTION";
+    const problems = hasFailed ? failureProblems("the databases cannot be listed", reply) : null;
+    listProblems = (problems ?? []).map(({ what }) =>
+      failing("CHECK_FAILED", what, "look for the cause in member.log in the agent's directory"),
+    );
   }
 
   const subjects = (): Subject[] => (databaseListing === null ? [] : subjectsOf(databaseListing));
   const subjectsNamed = (names: readonly string[]): Subject[] =>
-    subjects().filter(({ database }) => database !== undefined && names.includes(database));
+    subjects().filter(({ database }) => database !== undefined && names.includes(database.name));
 
   /** Makes the databases due whose files have just become suspect. An unreadable file makes all suspect, because only the message names it. */
   async function hastenSuspects(connection: PostgresqlPool, signal: AbortSignal): Promise<void> {
@@ -181,6 +196,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     states.set(key, {
       problems: problems ?? previous?.problems ?? null,
       isCurrent: problems !== null || previous?.isCurrent === true,
+      damageCount: problems?.some(isStorageDamageProblem) === true ? (previous?.damageCount ?? 0) + 1 : 0,
       dueAtMs: clock.nowMs() + waitMs,
       timeouts,
     });
@@ -202,12 +218,12 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   }
 
   function findings(): { readonly problems: readonly Problem[]; readonly isComplete: boolean } {
-    if (databaseListing === null) return { problems: [], isComplete: false };
+    if (databaseListing === null) return { problems: listProblems, isComplete: false };
     const keys = new Set(subjectsOf(databaseListing).map(({ key }) => key));
     states = new Map([...states].filter(([key]) => keys.has(key)));
     const results = [...keys].map((key) => states.get(key)?.problems ?? null);
     return {
-      problems: [...tablespaceProblems(databaseListing), ...results.flatMap((problems) => problems ?? [])],
+      problems: [...listProblems, ...results.flatMap((problems) => problems ?? [])],
       isComplete: !results.includes(null),
     };
   }
@@ -217,22 +233,21 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     const found = subjects().flatMap(({ key, database }) => {
       const state = states.get(key);
       const problems = state?.isCurrent === true ? (state.problems ?? []) : [];
-      return problems.filter(isStorageDamageProblem).map((problem) => ({ problem, database }));
+      const isConfirmed = (state?.damageCount ?? 0) >= 2;
+      return problems.filter(isStorageDamageProblem).map((problem) => ({ problem, database, isConfirmed }));
     });
-    const problems = [
-      ...tablespaceProblems(databaseListing).filter(isStorageDamageProblem),
-      ...found.map(({ problem }) => problem),
-    ];
-    if (problems[0] === undefined) return null;
+    if (found[0] === undefined) return null;
     return {
-      cause: problems[0].what,
-      hasLostFiles: problems.some(({ hasLostFiles }) => hasLostFiles),
-      databases: found.flatMap(({ database }) => database ?? []),
+      cause: found[0].problem.what,
+      isConfirmed: found.some(({ isConfirmed }) => isConfirmed),
+      databases: [...new Set(found.flatMap(({ database }) => database?.name ?? []))],
+      lostIds: found.flatMap(({ problem, database }) => (problem.hasLostFiles ? (database?.id ?? []) : [])),
     };
   }
 
   return {
     damage,
+    listedIds: () => databaseListing?.ids ?? null,
     async list(connection, signal) {
       await list(connection, signal);
       await hastenSuspects(connection, signal);
@@ -251,7 +266,10 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     async examine(process, signal) {
       if (process !== checkedProcess || databaseListing === null) {
         states = new Map(
-          [...states].map(([key, state]) => [key, { ...state, isCurrent: false, dueAtMs: 0, timeouts: 0 }]),
+          [...states].map(([key, state]) => [
+            key,
+            { ...state, isCurrent: false, damageCount: 0, dueAtMs: 0, timeouts: 0 },
+          ]),
         );
         checkedProcess = process;
         await listAgain(signal);

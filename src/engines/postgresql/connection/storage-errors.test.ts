@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isStorageDamage } from "./storage-errors.ts";
+import { isLossOfFiles, isStorageDamage } from "./storage-errors.ts";
 
 const judge = ([code, file, routine]: readonly [string, string, string]) =>
   isStorageDamage({ code, file, routine });
@@ -14,6 +14,7 @@ test("a missing, unreadable or corrupt file is damage", () => {
     ["42501", "controldata_utils.c", "get_controlfile"],
     ["22023", "miscinit.c", "ValidatePgVersion"],
     ["XX000", "relcache.c", "load_critical_index"],
+    ["42501", "fd.c", "ReadDirExtended"],
     ["58030", "fd.c", "ReadDirExtended"],
     ["XX001", "bufmgr.c", "ReadBuffer_common"],
   ] as const)
@@ -36,4 +37,10 @@ test("load, locks, logins, settings and a dropped or invalid database are not da
   ] as const)
     assert.equal(judge(error), false, error.join(" "));
   assert.equal(isStorageDamage({ code: "ECONNREFUSED" }), false);
+});
+
+test("only a missing or corrupt file is a loss, and not an error that can pass", () => {
+  for (const code of ["58P01", "22023", "3D000", "XX001", "XX002"])
+    assert.equal(isLossOfFiles({ code }), true, code);
+  for (const code of ["XX000", "42501", "58030"]) assert.equal(isLossOfFiles({ code }), false, code);
 });

@@ -10,11 +10,13 @@ const IO_ERROR = "58030";
 const DAMAGE = [IO_ERROR, "XX001", "XX002"];
 /** These access the files of relations, pg_filenode.map, pg_control and the status of transactions. */
 const STORAGE_SOURCE_FILES = ["md.c", "relmapper.c", "controldata_utils.c", "slru.c"];
-/** These read PG_VERSION, and the indexes without which no catalog can be opened. */
-const STORAGE_ROUTINES = ["ValidatePgVersion", "load_critical_index"];
+/** These read PG_VERSION, the indexes without which no catalog can be opened, and directories. */
+const STORAGE_ROUTINES = ["ValidatePgVersion", "load_critical_index", "ReadDirExtended"];
 /** Too few file descriptors or too little memory, and a program limit, which another site would reach too. */
 const RESOURCES = /^5[34]/;
 const PERMISSION_DENIED = "42501";
+/** A missing file, PG_VERSION or database directory, and corrupt data or indexes. XX000 also stands for ESTALE, ETIMEDOUT and ENOMEM. */
+const LOSS = ["58P01", "22023", "3D000", "XX001", "XX002"];
 
 export const isDiskFull = ({ code }: PostgresqlServerError): boolean => code === DISK_FULL;
 
@@ -27,5 +29,4 @@ export function isStorageDamage({ code = "", file = "", routine = "" }: Postgres
 }
 
 /** Whether such damage is a missing or corrupt file, and not one that merely cannot be accessed now. */
-export const isLossOfFiles = ({ code }: PostgresqlServerError): boolean =>
-  code !== PERMISSION_DENIED && code !== IO_ERROR;
+export const isLossOfFiles = ({ code = "" }: PostgresqlServerError): boolean => LOSS.includes(code);

@@ -31,6 +31,8 @@ const metadataSchema = z.object({
   mayHaveDiscardedWrites: z.boolean().default(false),
   /** Database files were missing or corrupt, and the data has not been replaced since (../readiness/lost-files.ts). */
   hasLostFiles: z.literal(true).optional(),
+  /** The databases to which `hasLostFiles` applies. If absent, it applies to the whole server. */
+  lostDatabaseIds: z.array(z.string()).readonly().optional(),
   /** Why an operator has fenced this site, or null if it is not fenced. */
   fencedBecause: z.string().nullable().default(null),
   /** How this site attached to its current source. Null if it has had none since its data was discarded. */

@@ -66,7 +66,12 @@ test("one stored write ends an outage of the disk", () => {
 });
 
 test("damage to one database is a partial outage, and to the server a total one", () => {
-  const damage = { cause: "database shop cannot be opened", databases: ["shop"], hasLostFiles: true };
+  const damage = {
+    cause: "database shop cannot be opened",
+    databases: ["shop"],
+    isConfirmed: true,
+    lostIds: [],
+  };
   const partial = after(times(2, fine), { damage });
   assert.equal(isOutageActionDue(partial, 700), true);
   assert.deepEqual([partial?.kind, partial?.isPartial, partial?.databases], ["damaged", true, ["shop"]]);
@@ -76,4 +81,14 @@ test("damage to one database is a partial outage, and to the server a total one"
   assert.equal(total?.isPartial, false);
   const [problem] = probeProblems(probe(unreadable, 2), total, 1) ?? [];
   assert.deepEqual([problem?.code, problem?.promotion], ["STORAGE_DAMAGED", "last-resort"]);
+});
+
+test("damage that the latest attempts have not found again leads to no action", () => {
+  const damage = {
+    cause: "database shop cannot be opened",
+    databases: ["shop"],
+    isConfirmed: false,
+    lostIds: [],
+  };
+  assert.equal(isOutageActionDue(after(times(20, fine), { damage }), 700), false);
 });

@@ -7,6 +7,7 @@
 import { failing, type Problem } from "../../../core/problem.ts";
 import type { DatabaseDamage, SiteCheckResult } from "../../../engines/contracts/engine.ts";
 import { storageDamageProblem } from "../../../core/failover/storage-damage.ts";
+import type { LostFilesProbe } from "./lost-files.ts";
 
 export interface EngineProbe {
   readonly examination: SiteCheckResult;
@@ -27,6 +28,8 @@ export interface EngineOutage {
   readonly databases: readonly string[];
   /** The clients of other databases can still work. */
   readonly isPartial: boolean;
+  /** The symptom is an earlier result that the latest attempts have not repeated, as under load. */
+  readonly isDoubtful: boolean;
   readonly sinceMs: number;
   readonly durationMs: number;
   readonly probeCount: number;
@@ -55,8 +58,15 @@ function symptomOf(probe: EngineProbe): Omit<EngineOutage, "sinceMs" | "duration
   const { damage } = probe;
   const databases = damage?.databases.slice(0, NAMED_DATABASES_MAX) ?? [];
   const symptom = serverSymptomOf(probe);
-  if (symptom !== null) return { ...symptom, databases, isPartial: false };
-  return damage === null ? null : { kind: "damaged", cause: damage.cause, databases, isPartial: true };
+  if (symptom !== null) return { ...symptom, databases, isPartial: false, isDoubtful: false };
+  if (damage === null) return null;
+  return {
+    kind: "damaged",
+    cause: damage.cause,
+    databases,
+    isPartial: true,
+    isDoubtful: !damage.isConfirmed,
+  };
 }
 
 /** Returns the outage that this probe begins or continues, or null if there is none. */
@@ -81,11 +91,11 @@ const ACT_AFTER_MS = 5_000;
 
 /** `silenceMs` is how long the plan tolerates a silent primary. */
 export const isOutageActionDue = (outage: EngineOutage | null, silenceMs: number): outage is EngineOutage =>
-  isOutageConfirmed(outage) && outage.durationMs >= Math.max(ACT_AFTER_MS, silenceMs);
+  isOutageConfirmed(outage) && !outage.isDoubtful && outage.durationMs >= Math.max(ACT_AFTER_MS, silenceMs);
 
-export function filesFoundBy({ examination, damage }: EngineProbe): "lost" | "sound" | "unknown" {
-  if (damage?.hasLostFiles === true || (examination.kind === "damaged" && examination.hasLostFiles))
-    return "lost";
+export function filesFoundBy({ examination, damage }: EngineProbe): LostFilesProbe["files"] {
+  if (examination.kind === "damaged" && examination.hasLostFiles) return { databaseIds: null };
+  if (damage !== null && damage.lostIds.length > 0) return { databaseIds: damage.lostIds };
   return examination.kind === "examined" && damage === null ? "sound" : "unknown";
 }
 

@@ -109,6 +109,7 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
       service = recordService(service, hasStorageFailed ? "failed" : "sound", probe.endedAtMs);
     await lostFiles.note({
       files: filesFoundBy(probe),
+      listedIds: checks.databases?.listedIds() ?? null,
       isConfirmed: isOutageConfirmed(outage) && outage.durationMs >= LOSS_CONFIRMED_MS,
       primaryProcess: isPrimary ? process : null,
     });

@@ -2,12 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type LostFilesProbe, nextRecordedLoss, type RecordedLoss } from "./lost-files.ts";
 
-type Step = readonly [files: LostFilesProbe["files"], primaryProcess: string | null];
+type Step = readonly [files: "lost" | "sound" | "unknown", primaryProcess: string | null];
 
 const isRecordedAfter = (...steps: readonly Step[]): boolean =>
   steps.reduce<RecordedLoss>(
     (recorded, [files, primaryProcess], at) =>
-      nextRecordedLoss(recorded, { files, primaryProcess, isConfirmed: steps[at - 1]?.[0] === files }),
+      nextRecordedLoss(recorded, {
+        files: files === "lost" ? { databaseIds: ["7"] } : files,
+        listedIds: ["7"],
+        primaryProcess,
+        isConfirmed: steps[at - 1]?.[0] === files,
+      }),
     null,
   ) !== null;
 
@@ -25,4 +30,19 @@ test("a loss stays once the site may have replayed WAL, even if its databases op
 
 test("one probe of a standby, as while it replays DROP DATABASE, records nothing", () => {
   assert.equal(isRecordedAfter(["lost", null], ["sound", null]), false);
+});
+
+test("a loss ends on any site once every database that has lost files is dropped", () => {
+  const next = (databaseIds: string[] | null, probe: Partial<LostFilesProbe>) =>
+    nextRecordedLoss(
+      { databaseIds, primaryProcess: null },
+      { files: "sound", listedIds: ["5", "8"], isConfirmed: false, primaryProcess: "second", ...probe },
+    )?.databaseIds;
+  assert.equal(next(["7"], {}), undefined);
+  assert.equal(next(["7"], { primaryProcess: null }), undefined);
+  assert.deepEqual(next(["7", "8"], {}), ["8"]);
+  assert.deepEqual(next(["7"], { listedIds: null }), ["7"]);
+  assert.deepEqual(next(["7"], { files: { databaseIds: ["8"] } }), ["8"]);
+  assert.equal(next(["7"], { files: { databaseIds: null } }), null);
+  assert.equal(next(null, {}), null);
 });

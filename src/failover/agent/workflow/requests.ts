@@ -205,9 +205,11 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
 
   /**
    * A failover away from a primary that renews its lease although its storage has failed runs as a switchover. That loses nothing,
-   * and cannot end with the same primary because it has the longest log. Returns null if the request stays a failover.
+   * and cannot end with the same primary because it has the longest log. Returns null if the request stays a failover, as it does
+   * with `--depose-primary`, because the primary may be unable to complete a switchover.
    */
   async function asSwitchover(failover: WorkflowRequestBody): Promise<WorkflowRequestBody | null> {
+    if (failover.deposePrimary === true) return null;
     const primary = decisions.state().view?.epoch?.value.primary ?? null;
     if (primary === null || options.withoutStandbys || !(await options.hasStorageFailedAt(primary)))
       return null;

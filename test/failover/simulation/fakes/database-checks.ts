@@ -8,7 +8,8 @@ import type { Machine } from "./machine.ts";
 const DAMAGE: DatabaseDamage = {
   cause: "database shop cannot be opened",
   databases: ["shop"],
-  hasLostFiles: false,
+  isConfirmed: true,
+  lostIds: [],
 };
 /** The agent looks a listener up in the real /proc, which never has this entry. */
 const NO_PID = 0;
@@ -17,7 +18,7 @@ export function simulatedDatabaseChecks(machine: Machine): EngineChecks {
   let damage: DatabaseDamage | null = null;
   async function openDatabases() {
     if (databaseAt(machine) !== undefined) damage = machine.fileDamage === "database" ? DAMAGE : null;
-    return damage === null ? [] : [storageDamageProblem(damage)];
+    return damage === null ? [] : [storageDamageProblem({ cause: damage.cause, hasLostFiles: false })];
   }
   return {
     listenerPid: async () => (databaseAt(machine) === undefined ? null : NO_PID),
@@ -32,6 +33,7 @@ export function simulatedDatabaseChecks(machine: Machine): EngineChecks {
       examineAll: openDatabases,
       examineNamed: openDatabases,
       damage: () => damage,
+      listedIds: () => null,
     },
     standbys: {
       logIn: async () => ({ kind: "answered", problems: [] }),
