@@ -1,7 +1,6 @@
 // Plants a bug while the source is loaded, and exits with 0 if its incident finds it: find-planted-bug.ts NAME [COUNT]
 // Without COUNT, the seeds of CI run until one finds the bug. With it, that many seeds run, which shows how reliable the incident is.
 import { registerHooks } from "node:module";
-import { INCIDENTS } from "./incidents.ts";
 import { PLANTED_BUGS } from "./planted-bugs.ts";
 
 const [name = "", count] = process.argv.slice(2);
@@ -24,6 +23,8 @@ registerHooks({
     return { ...loaded, source };
   },
 });
+// Both load the source, so they are imported after the hook.
+const { INCIDENTS } = await import("./incidents.ts");
 const { simulate } = await import("./simulate.ts");
 for (const [file, text] of pendingEdits) throw new RangeError(`"${text}" must occur once in src/${file}`);
 
