@@ -94,9 +94,7 @@ export function buildWorkloadStatus(
   const sites = withStorageRemedies(
     plan.sites.map(({ name }) => siteStatus(plan, name, responses, assessment)),
     currentEpoch?.record ?? null,
-    "acknowledgements" in plan.strategy && plan.strategy.whenReplicaLost !== "continue"
-      ? (plan.strategy.acknowledgements ?? 0)
-      : 0,
+    assessment.standbysNeeded ?? 0,
   );
   return assessment.amend({
     name: plan.name,

@@ -65,6 +65,7 @@ export function assessFailover(
     phase,
     redundancy: siteRedundancy,
     quorumRule: primaryRule(facts.quorum),
+    standbysNeeded: facts.quorum.standbysNeeded,
     disagreements: [],
     serving: conditionVerdict(
       "yes",
