@@ -43,7 +43,7 @@ const GATE = {
   recipes: ["docs/slow/recipe-guide"],
   rehearsals: ["verify/rehearsal/slow/damaged-backups"],
   safety: within("failover/slow/", "safety", "simulation"),
-  "planted bugs": ["failover/simulation/slow/planted-bugs"],
+  "simulated incidents": within("failover/simulation/slow/", "incidents", "planted-bugs"),
   "failover on user data": within("failover/histories/slow/", "mariadb", "postgresql"),
 };
 

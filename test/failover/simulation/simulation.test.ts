@@ -3,24 +3,17 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { usePlainAbortSignals } from "./fakes/abort.ts";
-import { type IncidentName, INCIDENTS } from "./incidents.ts";
 import { describeViolation, simulate } from "./simulate.ts";
 
 const firstSeeds = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 /** These found a bug in a long run. */
 const KEPT_SEEDS = [1998, 2700, 3092, 3716, 4996, 5250, 5306, 5594, 6079, 7708, 7796, 8602, 9934];
 
-function testSeeds(seeds: readonly number[], incidentName?: IncidentName): void {
-  for (const seed of seeds)
-    test(`${incidentName ?? "random"} seed ${seed} violates neither safety nor liveness`, async () => {
-      const result = await simulate(seed, incidentName);
-      assert.equal(result.violation, null, describeViolation(result));
-    });
-}
-
-testSeeds([...firstSeeds(30), ...KEPT_SEEDS]);
-for (const [name, { seedCount }] of Object.entries(INCIDENTS))
-  testSeeds(firstSeeds(seedCount), name as IncidentName);
+for (const seed of [...firstSeeds(30), ...KEPT_SEEDS])
+  test(`random seed ${seed} violates neither safety nor liveness`, async () => {
+    const result = await simulate(seed);
+    assert.equal(result.violation, null, describeViolation(result));
+  });
 
 test("a seed gives the same trace every time, and another seed a different one", async () => {
   const traceOf = async (seed: number) => (await simulate(seed)).trace.join("\n");
