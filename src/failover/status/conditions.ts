@@ -28,7 +28,7 @@ export interface StatusAssessment {
   readonly redundancy: readonly SiteRedundancy[];
   readonly quorumRule: QuorumRule;
   /** How many standbys a new primary needs in order to commit. Absent if the strategy has no primary. */
-  readonly standbysNeeded?: number;
+  readonly standbysNeeded?: number | undefined;
   readonly disagreements: readonly string[];
   /** The condition Available, if the phase is "serving". */
   readonly serving: ConditionVerdict;
