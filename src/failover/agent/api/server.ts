@@ -1,7 +1,6 @@
 // Serves the agent's HTTP API, as defined by src/core/api/agent-routes.ts.
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { hostPort } from "../../../core/text/host-port.ts";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { type ProbeReport, probeReportSchema, type ProbeTarget } from "../../../core/api/client-path.ts";
 import {
@@ -22,10 +21,9 @@ import { securingRequestSchema } from "../../../core/api/tls-stage.ts";
 import { currentAgentToken, type Securing } from "../securing.ts";
 import { addDrillRoute, type AgentDrillOptions, startDrillSlot } from "./drills.ts";
 import type { SiteCheck } from "../workflow/site-checks.ts";
+import { listenAsAgent } from "./listen.ts";
 import { agentMetrics } from "./metrics.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
-import { OutlastError } from "../../../core/outcome.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
 import {
   formatRequester,
   type AccessDenial,
@@ -55,7 +53,7 @@ import {
   type WorkflowRequestBody,
   workflowRequestSchema,
 } from "../../../core/api/agent-workflows.ts";
-import { type PlanSettings, type SiteIdentity, NO_APPLY_MESSAGE } from "../../../core/api/applied-plan.ts";
+import { type PlanSettings, NO_APPLY_MESSAGE } from "../../../core/api/applied-plan.ts";
 import type { PlanFollower } from "../plan/follower.ts";
 
 export interface AgentHandlers {
@@ -403,29 +401,4 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
     });
   }
   return await listenAsAgent(app, { name: handlers.site, address });
-}
-
-/** Throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
-export async function listenAsAgent(
-  app: FastifyInstance,
-  { name, address }: SiteIdentity,
-): Promise<AsyncDisposable> {
-  try {
-    await app.listen({ host: address, port: PORTS.agent });
-  } catch (cause) {
-    await app.close();
-    const code = (cause as NodeJS.ErrnoException).code;
-    throw new OutlastError({
-      code: code === "EADDRINUSE" ? "PORT_IN_USE" : "LISTEN_REFUSED",
-      definite: true,
-      what:
-        code === "EADDRINUSE"
-          ? "another process is listening on this port"
-          : `cannot listen on this address: ${errorMessage(cause)}`,
-      where: `agent of ${name}, ${hostPort(address, PORTS.agent)}`,
-      next: "stop the other process ('ss -ltnp' shows it), or give the site an address of this host",
-      cause,
-    });
-  }
-  return { [Symbol.asyncDispose]: () => app.close() };
 }

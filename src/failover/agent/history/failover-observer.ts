@@ -1,9 +1,5 @@
 // Reports what this site saw of each change of primary: its timeline, and the state of the silent primary. The failover never
 // waits for the probe, and the report is made only after the new epoch has opened.
-import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
-import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import { currentHost } from "../../host.ts";
 import type { DecisionRecord } from "../../state-machine/history/decision-record.ts";
 import {
   advanceTimeline,
@@ -14,7 +10,7 @@ import {
   withEvent,
 } from "../../state-machine/history/timeline.ts";
 import type { ObservationRecord } from "../../state-machine/workflows/history-records.ts";
-import { fetchPeerStatus, type PeerAgent } from "../loop/peer-status.ts";
+import { fetchPeerStatus, type PeerAgent, probePeerAgent } from "../loop/peer-status.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 
 export interface FailoverObserverOptions extends Pick<AgentContext, "site" | "plan" | "clock" | "signal"> {
@@ -27,13 +23,9 @@ export interface FailoverObserver {
   markServing(): void;
 }
 
-const PROBE_MS = 1_000;
-
 async function probePrimary(primary: PeerAgent, signal: AbortSignal): Promise<string | null> {
-  const { name, address } = primary;
-  const connection = await withTimeout(linkTimeoutMs(PROBE_MS, "request", primary), signal, (timeout) =>
-    currentHost().probeConnection(address, PORTS.agent, timeout),
-  );
+  const { name } = primary;
+  const connection = await probePeerAgent(primary, signal);
   if (connection.kind === "inconclusive") return null;
   if (connection.kind === "unreachable")
     return connection.isReset === true

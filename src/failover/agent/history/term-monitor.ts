@@ -3,8 +3,6 @@
 import { join } from "node:path";
 import * as z from "zod";
 import { failoverCauseSchema } from "../../../core/api/agent-workflows.ts";
-import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { isDiskError } from "../../../platform/runtime/files/disk-failure.ts";
@@ -22,6 +20,7 @@ import {
   withCause,
 } from "../../state-machine/history/primary-term.ts";
 import type { TermEndRecord } from "../../state-machine/workflows/history-records.ts";
+import { probePeerAgent } from "../loop/peer-status.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { SupervisedExit } from "../member/supervise.ts";
 
@@ -46,7 +45,6 @@ const storedTermSchema = z.object({
   causes: z.array(failoverCauseSchema),
 });
 
-const PROBE_MS = 1_000;
 /** A hung disk must not hold up the agent's exit, or the successor that has to renew the lease. */
 const SAVE_WAIT_MS = { stopped: 500, replaced: 100 };
 const INTERRUPTIONS: readonly PrimaryCauseKind[] = ["agent-stopped", "agent-killed", "machine-restarted"];
@@ -122,13 +120,7 @@ export async function startTermMonitor(options: TermMonitorOptions): Promise<Ter
   /** Tells a site that is cut off from a store that is down or slow. */
   async function probePeers(epoch: number): Promise<void> {
     const results = await Promise.all(
-      plan.voters
-        .filter(({ name }) => name !== site)
-        .map((peer) =>
-          withTimeout(linkTimeoutMs(PROBE_MS, "request", peer), signal, (timeout) =>
-            currentHost().probeConnection(peer.address, PORTS.agent, timeout),
-          ),
-        ),
+      plan.voters.filter(({ name }) => name !== site).map((peer) => probePeerAgent(peer, signal)),
     );
     const isIsolated = results.every((result) => result.kind === "unreachable" && result.isReset !== true);
     // A probe also times out while this agent is paused.

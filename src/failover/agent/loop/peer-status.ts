@@ -42,6 +42,12 @@ export async function fetchPeerStatus(
   }
 }
 
+/** Whether the peer's agent accepts a connection. */
+export const probePeerAgent = (peer: PeerAgent, signal: AbortSignal) =>
+  withTimeout(linkTimeoutMs(TIMEOUT_MS, "request", peer), signal, (timeoutSignal) =>
+    currentHost().probeConnection(peer.address, PORTS.agent, timeoutSignal),
+  );
+
 export async function fetchPeerData(
   peer: PeerAgent,
   component: "member" | "store",

@@ -8,7 +8,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import { pollUntil } from "../../../platform/runtime/poll.ts";
 import { currentHost } from "../../host.ts";
 import { mustAwaitRollout } from "../../state-machine/operations/plan-rollout.ts";
-import { listenAsAgent } from "../api/server.ts";
+import { listenAsAgent } from "../api/listen.ts";
 import { storeVotersOf } from "../loop/options.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
 

@@ -53,7 +53,7 @@ export interface Predecessor {
 export interface FenceLoan {
   readonly fence: Fence;
   /** Whether this agent has begun to change the fence, which ends its predecessor's use of it. */
-  readonly isTakenOver: () => boolean;
+  readonly isAcquired: () => boolean;
   /** How long clients outlast the last renewal. */
   readonly holdMs: number;
   /** Refuses all further changes, and resolves when none is in progress. */
@@ -75,11 +75,11 @@ const REVOKED: Outcome = {
 export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredAgent | null): FenceLoan {
   const changes = new Set<Promise<Outcome>>();
   let isOwn = retired === null;
-  let isTakenOver = isOwn;
+  let isAcquired = isOwn;
   let isRevoked = false;
 
-  async function takeOver(): Promise<Outcome> {
-    isTakenOver = true;
+  async function acquire(): Promise<Outcome> {
+    isAcquired = true;
     await retired?.releaseFence();
     const outcome = await fence.setTimings(timings);
     isOwn ||= outcome.kind === "done";
@@ -92,7 +92,7 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
       if (isRevoked) return Promise.resolve(REVOKED);
       const changing = isOwn
         ? change(...values)
-        : takeOver().then((outcome) => (outcome.kind === "done" ? change(...values) : outcome));
+        : acquire().then((outcome) => (outcome.kind === "done" ? change(...values) : outcome));
       const forget = () => changes.delete(changing);
       changes.add(changing);
       void changing.then(forget, forget);
@@ -109,7 +109,7 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
       allowReads: guarded(fence.allowReads),
       endReads: guarded(fence.endReads),
     },
-    isTakenOver: () => isTakenOver,
+    isAcquired: () => isAcquired,
     holdMs: timings.holdMs ?? timings.fenceMs,
     async revoke() {
       isRevoked = true;
@@ -119,7 +119,7 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
 }
 
 /** Longer than a retired primary keeps renewing its lease without a test commit. */
-const TAKEOVER_MAX_MS = 5_000;
+const ACQUIRE_MAX_MS = 5_000;
 const CATCH_UP_MAX_MS = 1_000;
 const POLL_MS = 20;
 
@@ -135,9 +135,9 @@ export async function succeed(
 ): Promise<void> {
   const polling = { clock, signal, intervalMs: POLL_MS };
   if (retired.hasClients)
-    await waitUntil(loan.isTakenOver, { ...polling, timeoutMs: TAKEOVER_MAX_MS + loan.holdMs });
+    await waitUntil(loan.isAcquired, { ...polling, timeoutMs: ACQUIRE_MAX_MS + loan.holdMs });
   // No renewal of this agent has begun an epoch, so the old agent's must not stay.
-  if (!loan.isTakenOver()) await loan.fence.close();
+  if (!loan.isAcquired()) await loan.fence.close();
   const { ableToCommit, ableToRead } = retired.report();
   await waitUntil(
     () => (!ableToCommit || report().ableToCommit) && (ableToRead !== true || report().ableToRead === true),
