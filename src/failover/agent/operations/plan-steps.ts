@@ -7,7 +7,13 @@ import type { PlanFollower } from "../plan/follower.ts";
 import { isSteadyState, type StoreMember } from "../store/local-member.ts";
 import { readClusterState, servingPrimary } from "./cluster-state.ts";
 import { firstOf, notInstalledReason, statusOf } from "./plan-proposal.ts";
-import { type OperationStepOutcome, type OperationStepsOptions, waitUntilClear } from "./steps.ts";
+import {
+  NOTHING_TO_REPORT,
+  type OperationStepOutcome,
+  type OperationStepsOptions,
+  SWITCHOVER_TRIES,
+  waitUntilClear,
+} from "./steps.ts";
 
 export interface PlanStepsOptions extends OperationStepsOptions {
   readonly planFollower: PlanFollower;
@@ -24,8 +30,6 @@ type Perform = (
 const STEP_MS = 60_000;
 /** A switchover, or a clean shutdown. */
 const LONG_STEP_MS = 180_000;
-const SWITCHOVER_TRIES = 3;
-const NOTHING_TO_REPORT = { what: null };
 
 const resultOf = (obstacle: string | null, what: string | null): OperationStepOutcome =>
   obstacle === null ? { what } : { refused: obstacle };

@@ -50,8 +50,8 @@ const SETTLE_MS = 8_000;
 const REJOIN_MS = 60_000;
 /** A start replays WAL from the last restartpoint. */
 const START_MS = 600_000;
-const SWITCHOVER_TRIES = 3;
-const NOTHING_TO_REPORT: OperationStepResult = { what: null };
+export const SWITCHOVER_TRIES = 3;
+export const NOTHING_TO_REPORT: OperationStepResult = { what: null };
 
 /** Polls until there is no obstacle. Returns the last one if the time runs out. */
 export const waitUntilClear = (

@@ -7,6 +7,7 @@
 //   commit     stores the plan, and in the same swap bars the removed and the added sites from writing to the store
 //   evict      waits until the removed sites have stopped, and removes their store members
 //   admit      lifts the bar on the added sites, which every other site now knows
+import { formatPlural } from "../../../core/text/quantities.ts";
 import {
   type AppliedPlan,
   includesSite,
@@ -108,7 +109,7 @@ function commitRefusal({ current, target, primary, streaming }: RolloutInputs, r
   const isBlocked =
     countStandbys(current.strategy.candidates ?? []) < (current.strategy.acknowledgements ?? 0);
   if (!restartsStandby && (whenReplicaLost === "continue" || isBlocked)) return null;
-  return `commits would stop: they need ${acknowledgements} synchronous standby${acknowledgements === 1 ? "" : "s"}, and only ${Math.max(0, remaining - Number(restartsStandby))} would be streaming; add or bring back a standby first`;
+  return `commits would stop: they need ${formatPlural(acknowledgements, "synchronous standby")}, and only ${Math.max(0, remaining - Number(restartsStandby))} would be streaming; add or bring back a standby first`;
 }
 
 function rolloutOf({ current, target, revision, primary, streaming, unfinished }: RolloutInputs): Rollout {
