@@ -19,6 +19,15 @@ const refusalSchema = z.object({ error: z.string(), code: z.string().optional() 
 
 export const peerReturnedSchema = z.object({ site: z.string() });
 
+export const grantRequestSchema = z.object({
+  storeId: z.string(),
+  epoch: z.int(),
+  nonce: z.int(),
+  isServing: z.boolean(),
+});
+export type GrantRequestBody = z.infer<typeof grantRequestSchema>;
+export const grantResponseSchema = z.object({ site: z.string(), isGranted: z.boolean() });
+
 interface AgentRoute {
   readonly method: "GET" | "POST";
   readonly path: string;
@@ -46,6 +55,13 @@ export const AGENT_ROUTES = {
     summary:
       "Report that a peer site has restarted, so that stale connections to it are closed and its consensus store is compared. Accepted only from that site's own address",
     responses: { 200: z.object({ ended: z.int() }), 403: refusalSchema },
+  },
+  grant: {
+    method: "POST",
+    path: "/v1/peers/grant",
+    summary:
+      "Ask this site not to take over for one more lease, because the consensus store does not answer. For the primary's agent",
+    responses: { 200: grantResponseSchema, 400: refusalSchema, 403: refusalSchema },
   },
   probes: {
     method: "POST",

@@ -342,10 +342,17 @@ export const FAILOVER_ERRORS = {
     remedy:
       "On the primary, run 'outlast switchover' first. Then repair the disk or restore access to the files. If files are lost, run 'outlast reinitialise SITE --reason TEXT'. If every site has lost them, restore a backup.",
   },
+  LEASE_NOT_RENEWED: {
+    exitCodes: [],
+    meaning:
+      "The consensus store (etcd) has not accepted a renewal of the primary's lease in time for several seconds. The primary keeps serving while the agent of every other data site confirms it directly. It stops if one of them is down, has restarted during the outage or runs Outlast 0.1.0, if an asynchronous standby lags too much for the RPO objective, or if synchronous standbys may lack commits. No failover, switchover or other operation is possible without the store. If only the primary cannot use the store, the other sites fail over after 15 s and the tolerance.",
+    remedy:
+      "Repair the store's members or their disks; store/member.log in each agent's data directory shows what they are waiting for. Restart no agent until then, because writes would stop. If a majority of the members has lost its data, see docs/how-to/outage.md#the-majority-is-lost.",
+  },
   STORE_MEMBER_DOWN: {
     exitCodes: [],
     meaning:
-      "The site's member of the consensus store (etcd) does not answer, has no quorum, or does not receive the log. If the store loses its quorum, the primary cannot renew its lease and fences itself.",
+      "The site's member of the consensus store (etcd) does not answer, has no quorum, or does not receive the log. If the store loses its quorum, no failover is possible, and the primary serves only while every other data site confirms it (LEASE_NOT_RENEWED).",
     remedy:
       "Check store/member.log in the agent's data directory, and that the store's ports, listed in the message, are open between the sites. After a network partition, its connections can take two minutes to resume; on Linux 6.15 or later, net.ipv4.tcp_rto_max_ms=1000 prevents that.",
   },

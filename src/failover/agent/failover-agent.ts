@@ -13,6 +13,7 @@ import { initialFailoverState, type FailoverState } from "../state-machine/site-
 import { type FrontendSupervisor, type FrontendSupervisorOptions, superviseFrontend } from "./frontend.ts";
 import { startFailoverObserver } from "./history/failover-observer.ts";
 import { startTermMonitor } from "./history/term-monitor.ts";
+import { newGrantor } from "./lease/grantor.ts";
 import { startLeaseServices } from "./lease/lease.ts";
 import { reserveNonces } from "./lease/nonces.ts";
 import { monitorLinks } from "./link-monitor.ts";
@@ -28,7 +29,7 @@ import { readAgentToken, startWorkflowServices } from "./workflow/workflows.ts";
 import { type StatusProvider, startStatusProvider } from "./loop/status-provider.ts";
 import { openSiteClientPath } from "./loop/site-client-path.ts";
 import { serveAgentApi } from "./loop/serve-api.ts";
-import { startDecisionLoop } from "./loop/decision-loop.ts";
+import { type DecisionLoop, startDecisionLoop } from "./loop/decision-loop.ts";
 import { acquireProcessResources, acquireSiteResources, type AgentContext } from "./loop/site-resources.ts";
 import {
   type FailoverAgentOptions,
@@ -86,13 +87,14 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     ...watchOptions,
     onObserved: (seen) => historyRecorder.recordObservation(seen),
   });
-  const decisions = startDecisionLoop(
+  const grantor = newGrantor(() => decisions);
+  const decisions: DecisionLoop = startDecisionLoop(
     { ...initialState(options, plan, nonces.first), expiryWait: retired?.expiryWait ?? null },
     clock,
     log,
     (action, state) => perform(action, state),
     options.rules,
-    (decision) => [term, observer].forEach((watcher) => watcher.observe(decision)),
+    (decision) => [term, observer, grantor].forEach((watcher) => watcher.observe(decision)),
   );
   const { fencedBecause } = metadataFile.current();
   if (fencedBecause !== null) decisions.distrust(fencedBecause);
@@ -102,6 +104,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     site,
     plan,
     decisions,
+    grantor,
     problems,
     reportCause: term.reportCause,
     clock,

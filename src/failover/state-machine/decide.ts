@@ -14,8 +14,10 @@
 import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
 import { stallGraceMs } from "../../core/failover/lease-timings.ts";
 import { recordFailoverWait } from "./failover-waits.ts";
+import { recordGrant } from "./grants.ts";
 import { recordSurvivingPrimary } from "./restarted-primary.ts";
 import {
+  handleGrants,
   handleRenewalResponse,
   tickLeaseHolder,
   startHolding,
@@ -98,6 +100,9 @@ const HANDLERS: { readonly [K in FailoverEvent["kind"]]: Handler<K> } = {
       state,
       handleRenewalResponse(state.holder, nonce, response, holderContext(rules, state, nowMs)),
     ),
+  grant: (rules, state, { request }, nowMs) => decision(recordGrant(rules, state, request, nowMs)),
+  granted: (rules, state, { nonce }, nowMs) =>
+    withHolderDecision(state, handleGrants(state.holder, nonce, holderContext(rules, state, nowMs))),
   swap: (_rules, state, { nonce, response }) => {
     if (state.pendingSwap?.nonce !== nonce) return decision(state);
     const lostToLateRenewal =

@@ -6,7 +6,8 @@
 //                              └─release─► releasing ──fence verified closed──► swap "released" ──► none
 //
 // A failed or unanswered renewal changes nothing. The kernel closes the fence by itself, and the next successful
-// renewal may reopen it, because that success proves that the epoch has not changed.
+// renewal may reopen it, because that success proves that the epoch has not changed. Grants can replace that success
+// (grants.ts).
 import type { LeaseRecord, LeaseTimings } from "../../core/failover/epoch-records.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { Versioned } from "./cluster-view.ts";
@@ -169,6 +170,18 @@ export function handleRenewalResponse(
   // This site wrote the lease before a restart or in an abandoned attempt. Continue from its revision without opening
   // the fence.
   return unchanged({ ...holder, leaseRevision: storedLease.revision, nextRenewalAtMs: context.nowMs });
+}
+
+/** Confirms a renewal that the store has not answered. The attempt stays pending, because it may still change the lease's revision. */
+export function handleGrants(
+  holder: LeaseHolder,
+  nonce: number,
+  { mayOpenFence, timings }: LeaseHolderContext,
+): LeaseHolderDecision {
+  if (holder.kind !== "holding" || !mayOpenFence) return unchanged(holder);
+  if (!holder.pendingAttempts.some((attempt) => attempt.nonce === nonce)) return unchanged(holder);
+  const confirm: LeaseHolderAction = { do: "confirm", nonce, epoch: holder.epoch, ttlMs: timings.fenceMs };
+  return { holder, actions: [confirm], usedNonce: false };
 }
 
 /** Stops holding, because the store shows another epoch or another holder. */

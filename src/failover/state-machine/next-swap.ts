@@ -3,6 +3,7 @@
 import { newLease, silenceTimeoutMs, failoverTimeoutMs } from "../../core/failover/lease-timings.ts";
 import type { EpochRecord, LeaseRecord } from "../../core/failover/epoch-records.ts";
 import { type ClusterView, keyRevision, type SwapPurpose } from "./cluster-view.ts";
+import { silenceStartMs } from "./grants.ts";
 import { namePrimary } from "./name-primary.ts";
 import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
 import { publishPromotionFlags, publishSeal } from "./publish-seal.ts";
@@ -183,7 +184,7 @@ export function leaseTimeoutAtMs({
     phase === "opened"
       ? Math.max(silenceLimitMs, handoverTimeoutMs)
       : failoverTimeoutMs(timings, abandonedFailovers);
-  return leaseSighting.silentSinceMs + timeoutMs;
+  return silenceStartMs(leaseSighting) + timeoutMs;
 }
 
 function hasLeaseTimedOut({ state, nowMs, isFreshRead }: SwapContext): boolean {

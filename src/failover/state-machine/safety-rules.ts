@@ -17,6 +17,8 @@ export interface LeaseSighting {
   readonly leaseRevision: number;
   /** When this agent first saw the revision, on its own monotonic clock. */
   readonly firstSeenAtMs: number;
+  /** When this agent last gave the holder a grant (grants.ts). Absent if it has not since `firstSeenAtMs`. */
+  readonly grantedAtMs?: number;
 }
 
 export interface SafetyRules {
@@ -27,7 +29,7 @@ export interface SafetyRules {
   readonly comparedKeys: (purpose: SwapPurpose, site: string) => readonly StateKey[];
   /**
    * When the wait for the lease in `after` starts. Only a revision that this agent saw itself allows an earlier start
-   * than now.
+   * than now, and never one before its last grant.
    */
   readonly expiryWaitStartMs: (
     previousLease: NonNullable<EpochRecord["after"]>,
@@ -39,6 +41,8 @@ export interface SafetyRules {
     waitStartMs: number,
     nowMs: number,
   ) => boolean;
+  /** Whether a site whose latest epoch record is this may give the primary of `epoch` a grant. */
+  readonly mayGrant: (epochRecord: EpochRecord, epoch: number) => boolean;
   /** Whether the epoch record allows this site's fence to open. */
   readonly mayServe: (epochRecord: EpochRecord, site: string) => boolean;
   /** The lease that must expire before the next epoch may open. */
@@ -104,9 +108,10 @@ export const SAFETY_RULES: SafetyRules = {
   comparedKeys: (purpose, site) => (purpose === "seal" ? ["epoch", `seal/${site}`] : COMPARED_KEYS[purpose]),
   expiryWaitStartMs: (previousLease, sighting, nowMs) =>
     sighting !== null && sighting.leaseRevision === previousLease.leaseRevision
-      ? sighting.firstSeenAtMs
+      ? (sighting.grantedAtMs ?? sighting.firstSeenAtMs)
       : nowMs,
   hasLeaseExpired: (previousLease, waitStartMs, nowMs) => nowMs - waitStartMs >= previousLease.waitMs,
+  mayGrant: (epochRecord, epoch) => epochRecord.phase === "opened" && epochRecord.epoch === epoch,
   mayServe: (epochRecord, site) => epochRecord.phase === "opened" && epochRecord.primary === site,
   leaseToExpire: (epochRecord, { value, revision }, coordinator) => {
     if (epochRecord.phase !== "opened") return epochRecord.after;

@@ -7,6 +7,7 @@ import type {
   LeaseRecord,
   RestartedPrimaryCheck,
 } from "../../core/failover/epoch-records.ts";
+import type { GrantRequest } from "./grants.ts";
 import type { LeaseHolder, LeaseHolderAction, RenewalResponse } from "./lease-holder.ts";
 import type { PromotionLimit } from "./promotable.ts";
 import type { EnforcedRegions } from "./regions.ts";
@@ -80,8 +81,10 @@ export interface FailoverState {
   readonly settings: StateMachineSettings;
   readonly view: ClusterView | null;
   readonly storeReadAtMs: number | null;
-  /** The current lease, and the start of its silence while the store was readable. */
-  readonly leaseSighting: (LeaseSighting & { readonly silentSinceMs: number }) | null;
+  /** The current lease, the start of its silence while the store was readable, and when its holder last said that it serves. */
+  readonly leaseSighting:
+    | (LeaseSighting & { readonly silentSinceMs: number; readonly servingAtMs?: number })
+    | null;
   /** The lease that must expire before the current epoch may open, and when this agent's wait began. */
   readonly expiryWait: { readonly leaseRevision: number; readonly sinceMs: number } | null;
   /** When this agent first saw an impaired site's seal in that epoch. The wait for a better site starts then. */
@@ -101,7 +104,7 @@ export interface FailoverState {
   readonly usesShortSilence: boolean;
   readonly member: MemberReport;
   /**
-   * The epoch that this site serves, once the store's voters were seen to cover the engine's set. `maintainSynchronousSet`
+   * The epoch that this site serves, once the store's voters were seen to cover the engine's set. `startSynchronousSet`
    * preserves that.
    */
   readonly quorumCoveredEpoch: number | null;
@@ -148,6 +151,10 @@ export type FailoverEvent =
    * is up.
    */
   | { readonly kind: "stalled"; readonly leaseRevision: number }
+  /** This site gives the primary a grant. */
+  | { readonly kind: "grant"; readonly request: GrantRequest }
+  /** Every other data site has given a grant that was requested after this renewal's ticket was created. */
+  | { readonly kind: "granted"; readonly nonce: number }
   | { readonly kind: "tick" };
 
 export type FailoverAction =

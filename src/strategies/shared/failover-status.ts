@@ -115,7 +115,9 @@ function replicatedPhase(
     );
     return allHaveReadStore ? "beginning" : "unknown";
   }
+  const report = siteReportOf(responses, currentEpoch.record.primary);
   if (!isEpochFresh(currentEpoch)) {
+    if (currentEpoch.record.phase === "opened" && report?.ableToCommit === true) return "serving";
     // Without the store the lease cannot be renewed, but only each site itself knows whether its fence is still open.
     const allFencesClosed = responses.every(
       ({ status }) => status.kind === "known" && status.value.recovery?.fenceOpenFor == null,
@@ -123,7 +125,6 @@ function replicatedPhase(
     return allFencesClosed ? "stopped" : "unknown";
   }
   if (currentEpoch.record.phase !== "opened") return "taking-over";
-  const report = siteReportOf(responses, currentEpoch.record.primary);
   return report === null ? "unknown" : report.ableToCommit ? "serving" : "stopped";
 }
 
@@ -288,6 +289,12 @@ function peerReady({
     .map(({ site }) => site);
   if (paused && isAutomatic)
     return conditionVerdict("no", "Paused", "automatic failover is paused until you run 'outlast resume'");
+  if (phase === "serving" && !isEpochFresh(currentEpoch))
+    return conditionVerdict(
+      "no",
+      "StoreMajorityGone",
+      "failover is unavailable, because the consensus store does not answer",
+    );
   const survivesPrimaryLoss = survivesWithout(primary, siteRedundancy, primaryRule(quorum));
   if (survivesPrimaryLoss === "no" || (survivesPrimaryLoss === "yes" && readySites.length === 0)) {
     const votes = siteRedundancy.filter(({ site, vote }) => site !== primary && vote !== "no").length;

@@ -115,6 +115,7 @@ export function applyMove(model: Model, local: LocalTransitions, world: World, m
     case "heal":
     case "see names":
     case "catch up":
+    case "ask for grants":
       return alone(model, local, { ...world, left }, move.site, move.kind, 0);
     case "end engine": {
       const site = local.changed(at(world.sites, move.site), move.site, "end engine", 0, world.store);
@@ -129,6 +130,13 @@ export function applyMove(model: Model, local: LocalTransitions, world: World, m
       return alone(model, local, world, move.site, move.kind, flushedPositions(world, move.site));
     case "release":
       return together(model, local, { ...world, left }, [[move.site, { ...NO_INPUT, releaseTo: move.to }]]);
+    case "grant": {
+      const grantFor = at(world.sites, move.site).grants?.epoch ?? 0;
+      const received = alone(model, local, world, move.site, "receive grant", move.peer).world;
+      return together(model, local, received, [[move.peer, { ...NO_INPUT, grantFor }]]);
+    }
+    case "granted":
+      return together(model, local, world, [[move.site, { ...NO_INPUT, isGranted: true }]]);
     case "copy":
       return copy(model, local, world, move);
     case "write": {

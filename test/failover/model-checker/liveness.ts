@@ -21,6 +21,7 @@ const NONE_LEFT: FaultBudget = {
   losses: 0,
   cuts: 0,
   delays: 0,
+  grants: 0,
 };
 
 /** Returns a check for worlds of `packed`. It returns null if some site eventually serves. */

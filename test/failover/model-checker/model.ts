@@ -26,6 +26,8 @@ export interface ModelEnvironment {
   readonly resumesOwnEpochOnly: boolean;
   /** Extra ticks for which the tolerance keeps the fence open. */
   readonly passesLongerBy: number;
+  /** Grants replace a renewal only if every other site has given one. */
+  readonly needsAllGrants: boolean;
 }
 
 export const MODEL_ENVIRONMENT: ModelEnvironment = {
@@ -37,6 +39,7 @@ export const MODEL_ENVIRONMENT: ModelEnvironment = {
   lapseDrops: true,
   resumesOwnEpochOnly: true,
   passesLongerBy: 0,
+  needsAllGrants: true,
 };
 
 /** The fault budget: how many more times each event may occur. */
@@ -57,6 +60,8 @@ export interface FaultBudget {
   readonly cuts: number;
   /** Total delay of messages and reads outside partitions, in ticks. */
   readonly delays: number;
+  /** Renewals for which the holder asks the other sites for grants. */
+  readonly grants: number;
 }
 
 export interface Bounds extends FaultBudget {
@@ -76,6 +81,7 @@ export const NO_FAULTS: Bounds = {
   losses: 0,
   cuts: 0,
   delays: 0,
+  grants: 0,
 };
 
 export interface Model {

@@ -1,10 +1,21 @@
 // Enumerates the moves that are enabled in a world, as data. apply.ts executes them.
+import { mayGrant } from "../../../src/failover/state-machine/grants.ts";
 import { type FaultBudget, type Model, siteName } from "./model.ts";
 import type { LocalTransitions } from "./apply.ts";
 import { flushedPositions } from "./bypass-step.ts";
 import { wantedVoters, possibleVoterSets } from "./quorum-step.ts";
+import { nextGrantRequest } from "./site-change.ts";
 import { isRefused } from "./store.ts";
-import { at, commonLength, isOpen, type LinkName, type World, type WorldSite } from "./world.ts";
+import {
+  at,
+  commonLength,
+  CURRENT,
+  isOpen,
+  type LinkName,
+  STORE_ID,
+  type World,
+  type WorldSite,
+} from "./world.ts";
 
 export type Move =
   /** The store applies or rejects a message. Every site that can reach it sees the write at once, except `missedBy`. */
@@ -26,7 +37,9 @@ export type Move =
       readonly source: number;
       readonly rewindTo: number | null;
     }
-  | { readonly kind: "write"; readonly site: number }
+  | { readonly kind: "write" | "ask for grants" | "granted"; readonly site: number }
+  /** A request for a grant reaches `peer`, even across a partition from the store. It may take any time, or be lost. */
+  | { readonly kind: "grant"; readonly site: number; readonly peer: number }
   | { readonly kind: "want"; readonly site: number; readonly detail: number; readonly text: string }
   | { readonly kind: "quorum" | "see names" | "catch up" | "poll bypass"; readonly site: number }
   /** Time advances at all sites. One site may miss its read, or one clock may gain or lose a tick. */
@@ -70,6 +83,7 @@ export function enabledMoves(model: Model, local: LocalTransitions, world: World
       }
     if (site.frozen) moves.push({ kind: "thaw", site: index });
     dataMoves(model, local, world, index, moves);
+    grantMoves(model, world, index, moves);
     if (left.releases > 0 && awake && site.agent?.holder.kind === "holding")
       for (let to = 0; to < sites.length; to += 1)
         if (to !== index) moves.push({ kind: "release", site: index, to });
@@ -83,6 +97,27 @@ export function enabledMoves(model: Model, local: LocalTransitions, world: World
   }
   tickMoves(world, moves);
   return moves;
+}
+
+function grantMoves({ rules, environment }: Model, world: World, index: number, moves: Move[]): void {
+  const site = at(world.sites, index);
+  if (world.left.grants > 0 && isAwake(site) && nextGrantRequest(site) !== undefined)
+    moves.push({ kind: "ask for grants", site: index });
+  const holder = site.agent?.holder;
+  if (site.grants === undefined || holder?.kind !== "holding") return;
+  const { nonce, epoch, givenBy } = site.grants;
+  if (!holder.pendingAttempts.some((attempt) => attempt.nonce === nonce)) return;
+  const missing = [...world.sites.entries()].filter(
+    ([peer]) => peer !== index && (givenBy & (1 << peer)) === 0,
+  );
+  for (const [peer, { agent, frozen }] of missing) {
+    if (agent === null || frozen) continue;
+    const view = agent.view === CURRENT ? world.store : agent.view;
+    if (mayGrant(rules, { ...agent, view }, { storeId: STORE_ID, epoch }))
+      moves.push({ kind: "grant", site: index, peer });
+  }
+  if (isAwake(site) && (environment.needsAllGrants ? missing.length === 0 : givenBy !== 0))
+    moves.push({ kind: "granted", site: index });
 }
 
 function dataMoves(model: Model, local: LocalTransitions, world: World, index: number, moves: Move[]): void {
@@ -186,6 +221,10 @@ export function spentBy(move: Move): keyof FaultBudget | null {
       return "writes";
     case "want":
       return "changes";
+    case "ask for grants":
+      return "grants";
+    case "grant":
+    case "granted":
     case "answer":
     case "thaw":
     case "return":
@@ -245,6 +284,12 @@ export function describeMove(world: World, move: Move): string {
     }
     case "write":
       return `write ${world.writes.length + 1} at ${name(move.site)}`;
+    case "ask for grants":
+      return `${name(move.site)} asks for grants`;
+    case "grant":
+      return `${name(move.peer)} gives ${name(move.site)} a grant`;
+    case "granted":
+      return `${name(move.site)} confirms on its grants`;
     case "want":
       return `${name(move.site)} is asked for ${move.text}`;
     case "quorum":

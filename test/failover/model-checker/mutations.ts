@@ -36,6 +36,8 @@ const SHORT_FENCE = { ticketMs: TICK_MS, fenceMs: 2 * TICK_MS };
 
 const OUTLIVES_TWO_FAILOVERS = { ticketMs: TICK_MS, fenceMs: 30 * TICK_MS };
 
+const GRANT_BOUNDS = { ...NO_FAULTS, cuts: 1, grants: 1 };
+
 const TWO_EPOCHS = /two epochs served at once/;
 const LOST = /acknowledged write is lost/;
 const LATE = /late acknowledgement/;
@@ -124,6 +126,35 @@ export const MUTATIONS: readonly Mutation[] = [
     },
     finds: TWO_EPOCHS,
     quick: true,
+  },
+  {
+    name: "a grant does not restart the wait for the lease",
+    by: "search",
+    bounds: GRANT_BOUNDS,
+    planted: {
+      rules: {
+        expiryWaitStartMs: (after, sighting, nowMs) =>
+          sighting?.leaseRevision === after.leaseRevision ? sighting.firstSeenAtMs : nowMs,
+      },
+    },
+    finds: TWO_EPOCHS,
+    quick: true,
+  },
+  {
+    name: "a site gives grants although it knows a later epoch",
+    by: "search",
+    bounds: GRANT_BOUNDS,
+    planted: { rules: { mayGrant: () => true } },
+    finds: TWO_EPOCHS,
+    quick: true,
+  },
+  {
+    name: "the grant of one site is enough",
+    by: "search",
+    bounds: { ...GRANT_BOUNDS, cuts: 2 },
+    planted: { environment: { needsAllGrants: false } },
+    finds: TWO_EPOCHS,
+    quick: false,
   },
   {
     name: "the second takeover forgets the wait of the first",

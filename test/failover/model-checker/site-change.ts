@@ -32,6 +32,9 @@ export type SiteChange =
   | "rewind"
   /** `detail`: the number of the write. */
   | "write"
+  | "ask for grants"
+  /** `detail`: the index of the site that has given a grant. */
+  | "receive grant"
   /** `detail`: ticks that pass while the agent is not running. */
   | "sleep";
 
@@ -141,9 +144,24 @@ export function applySiteChange(
       return withMember({ log: [...site.member.log, detail] });
     case "rewind":
       return { ...site, member: { ...appliedAll(site.member), log: site.member.log.slice(0, detail) } };
+    case "ask for grants":
+      return { ...site, grants: nextGrantRequest(site) };
+    case "receive grant":
+      return {
+        ...site,
+        grants: site.grants && { ...site.grants, givenBy: site.grants.givenBy | (1 << detail) },
+      };
     case "sleep":
       return advanceClock(site, detail);
   }
+}
+
+/** The request for the newest renewal, if that has a ticket and no request yet. */
+export function nextGrantRequest({ agent, tickets, grants }: WorldSite): WorldSite["grants"] {
+  if (agent?.holder.kind !== "holding") return undefined;
+  const nonce = agent.holder.pendingAttempts.at(-1)?.nonce;
+  const ticket = tickets.find((each) => each.nonce === nonce && nonce !== grants?.nonce);
+  return ticket && { nonce: ticket.nonce, epoch: agent.holder.epoch, givenBy: 0 };
 }
 
 export const appliedAll = ({ unapplied: _applied, ...member }: WorldMember): WorldMember => member;

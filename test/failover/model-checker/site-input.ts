@@ -7,9 +7,9 @@ import { executeAction } from "./execute-action.ts";
 import { type Model, namesIn, siteName } from "./model.ts";
 import { applySiteChange, advanceClock } from "./site-change.ts";
 import { replyTo } from "./store.ts";
-import { type LinkName, nowMs, reportOf, type WorldSite } from "./world.ts";
+import { type LinkName, nowMs, reportOf, STORE_ID, type WorldSite } from "./world.ts";
 
-/** The inputs that an agent receives in one step, in this order: report, answer, release, tick, view. */
+/** The inputs that an agent receives in one step, in this order: report, answer, release, grants, tick, view. */
 export interface AgentInput {
   /** Bit mask of the sites that have flushed the start of this site's branch. */
   readonly flushed: number;
@@ -19,6 +19,10 @@ export interface AgentInput {
   /** The outcome of an immediate reply. A late reply is stored on the link. */
   readonly swapped: boolean;
   readonly releaseTo: number | null;
+  /** The epoch whose primary asks for a grant, or 0. */
+  readonly grantFor: number;
+  /** The site's own request for grants has succeeded. */
+  readonly isGranted: boolean;
   /** How far the site's clock has advanced since its last tick, or null if this is no tick. */
   readonly ticks: number | null;
   readonly reads: boolean;
@@ -30,6 +34,8 @@ export const NO_INPUT: AgentInput = {
   answer: null,
   swapped: false,
   releaseTo: null,
+  grantFor: 0,
+  isGranted: false,
   ticks: null,
   reads: false,
 };
@@ -88,6 +94,13 @@ export function deliverInput(
     else dispatch({ kind, nonce, response: swapped ? { kind: "swapped" } : { kind: "refused", lease } });
   }
   if (input.releaseTo !== null) dispatch({ kind: "release", successor: siteName(input.releaseTo) });
+  // A primary that says that it serves only postpones a failover, so the other case is the harder one.
+  if (input.grantFor > 0)
+    dispatch({ kind: "grant", request: { storeId: STORE_ID, epoch: input.grantFor, isServing: false } });
+  if (input.isGranted && site.grants !== undefined) {
+    dispatch({ kind: "granted", nonce: site.grants.nonce });
+    site = { ...site, grants: undefined };
+  }
   if (ticks !== null) dispatch({ kind: "tick" });
   if (input.reads) {
     const settled = site.member.unsettled && site.swaps?.message.kind !== "quorum";

@@ -6,7 +6,7 @@ import { type Bounds, modelOf, NO_FAULTS, type PlantedBug, TOLERANT } from "./mo
 import { MUTATIONS } from "./mutations.ts";
 import { findPlantedBug } from "./find-planted-bug.ts";
 import { type SearchResult, search } from "./search.ts";
-import { STEPS_PER_WALK, walk, walks } from "./walk.ts";
+import { STEPS_PER_WALK, WALK_BOUNDS, walk, walkingModel, walks } from "./walk.ts";
 import { WORKFLOW_RULES, workflowWalks } from "./workflow-walk.ts";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
 
@@ -46,6 +46,14 @@ test("seeded walks through many faults: no violation in 40 walks", () => {
   const walked = walks({}, { seed: 1, steps: 40 * STEPS_PER_WALK, until: () => false });
   assert.equal(walked.violation, null, `seed ${walked.seed}\n${walked.trace.join("\n")}`);
   assert.ok(walked.takeovers > 50, "takeovers happened");
+});
+
+test("seeded walks through many faults and grants: no violation in 40 walks", () => {
+  const model = walkingModel({}, { ...WALK_BOUNDS, grants: 60 }).model;
+  for (let seed = 1; seed <= 40; seed += 1) {
+    const walked = walk(model, seed);
+    assert.equal(walked.violation, null, `seed ${seed}\n${walked.trace.join("\n")}`);
+  }
 });
 
 test("seeded walks of workflows with crashing agents: no violation in 100 000 steps", () => {

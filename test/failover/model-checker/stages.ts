@@ -17,6 +17,7 @@ export const SEARCH_STAGES: readonly SearchStage[] = [
   stage("1 switchover", { writes: 1, releases: 1 }),
   stage("1 tick of drift, 1 partition", { drifts: 1, cuts: 1 }),
   stage("1 partition", { writes: 1, cuts: 1 }),
+  stage("1 partition, 1 round of grants", { writes: 1, cuts: 1, grants: 1 }),
   stage("1 thaw", { writes: 1, thaws: 1 }),
   stage("1 crash", { writes: 1, crashes: 1 }),
   stage("1 lost message, 1 late one", { writes: 1, losses: 1, delays: 1 }),

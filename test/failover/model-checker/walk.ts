@@ -34,6 +34,7 @@ export const WALK_BOUNDS: Bounds = {
   losses: 6,
   cuts: 4,
   delays: 80,
+  grants: 0,
 };
 
 /** The lease is long enough for whole failovers to complete within it, so only the wait keeps two epochs apart. */
@@ -54,6 +55,9 @@ function weight(move: Move): number {
     case "deliver":
       return move.how === "prompt" && move.missedBy === null ? 6 : 2;
     case "answer":
+    case "ask for grants":
+    case "grant":
+    case "granted":
       return 6;
     case "cut":
     case "lose site":

@@ -86,6 +86,8 @@ export interface WorldSite {
   readonly queue: readonly FailoverAction[];
   readonly renewals: Link | null;
   readonly swaps: Link | null;
+  /** The request for grants that is in progress, with a bit mask of the sites that have given one. */
+  readonly grants?: { readonly nonce: number; readonly epoch: number; readonly givenBy: number } | undefined;
   readonly member: WorldMember;
   /** Deadlines on this site's own clock, in ticks. */
   readonly tickets: readonly { readonly nonce: number; readonly until: number }[];
@@ -203,6 +205,8 @@ export function commonLength(a: readonly number[], b: readonly number[]): number
   return length;
 }
 
+export const STORE_ID = "s";
+
 /** The initial state: epoch 1 is open at the first site, and the others follow it and have its branch. */
 export function initialWorld(model: Model): World {
   const { bounds, timings } = model;
@@ -210,7 +214,7 @@ export function initialWorld(model: Model): World {
   const standbys = eligibleVoters(model.regions, "a", candidatesOf(model));
   const lease = newLease(1, "a", timings);
   const store: ClusterView = {
-    storeId: "s",
+    storeId: STORE_ID,
     revision: 1,
     lease: { value: lease, revision: 1 },
     epoch: {

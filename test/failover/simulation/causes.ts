@@ -26,6 +26,8 @@ const STORE_FAULTS: readonly FaultName[] = [
   "frozen machine",
   "killed store member",
   "paused store member",
+  "paused store",
+  "blocked store ports",
   "restarted agent",
   "slow disk",
   "failing disk",

@@ -1,4 +1,5 @@
 // The faults that a run can inject. Each returns a function that ends it.
+import { PORTS } from "../../../src/core/plan/plan.ts";
 import { DATA_DIRECTORY, type Cluster, type Site } from "./cluster.ts";
 import { removeFiles } from "./fakes/host.ts";
 import type { Machine, SimulatedProcess } from "./fakes/machine.ts";
@@ -36,6 +37,12 @@ function degrade(links: readonly Link[], field: "cuts" | "extraDelayMs" | "lossR
   return () => {
     for (const link of links) link[field] -= amount;
   };
+}
+
+export function blockPorts(site: Site, cluster: Cluster, ...ports: number[]): Heal {
+  const links = bothWays(site, cluster);
+  for (const link of links) link.blockedPorts.add(ports);
+  return () => links.forEach((link) => link.blockedPorts.delete(ports));
 }
 
 /** Faults that put one site out of service for as long as they last, and leave the others alone. */
@@ -81,6 +88,8 @@ export const FAULTS = {
   "paused agent": ({ agent }) => pause(agent),
   "paused database": (site) => pause(database(site)),
   "paused store member": (site) => pause(store(site)),
+  "paused store": (_site, { sites }) => all(sites.map((each) => pause(store(each)))),
+  "blocked store ports": (site, cluster) => blockPorts(site, cluster, PORTS.storeClient, PORTS.storePeer),
   "restarted agent"(site) {
     site.restartAgent();
     return NOTHING;

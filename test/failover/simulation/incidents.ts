@@ -3,6 +3,7 @@
 import type { Stage } from "./nemesis.ts";
 import type { Setup } from "./scenario.ts";
 import { APPLY_INCIDENTS } from "./apply-incidents.ts";
+import { STORE_INCIDENTS } from "./store-incidents.ts";
 
 export interface Incident extends Setup {
   /** CI runs the seeds from 1 to this. A race needs more than one. */
@@ -115,6 +116,7 @@ export const INCIDENTS = {
     },
   },
   ...APPLY_INCIDENTS,
+  ...STORE_INCIDENTS,
   "distant-deposition": {
     ...THREE_SITES,
     distance: "160 ms",

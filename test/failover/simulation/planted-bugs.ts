@@ -85,6 +85,16 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     incident: "source-lost-in-rewind",
     edits: [["failover/agent/standby/rewrite-data.ts", "hasNewerEpoch,", "() => false,"]],
   },
+  /** An asynchronous primary served on grants whatever its standbys lacked. */
+  "unbounded-loss-on-grants": {
+    incident: "standbys-fall-behind-on-grants",
+    edits: [["failover/agent/lease/lease.ts", "lossMs > (grantedLossMs ?? Infinity)", "false"]],
+  },
+  /** The loss estimate overlooked what the primary had acknowledged on grants. */
+  "forgotten-grants": {
+    incident: "standbys-fall-behind-on-grants",
+    edits: [["failover/state-machine/data-loss/failover-loss.ts", "inputs.mayHaveGranted === true", "false"]],
+  },
   /** A primary that could not open a database kept its role. */
   "ignored-damage": {
     incident: "damaged-primary",

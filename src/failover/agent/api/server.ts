@@ -39,7 +39,12 @@ import {
   requestPrincipal,
 } from "../../../platform/certificates/client-authorization.ts";
 import { creationValuesOf, type Plan } from "../../../core/plan/plan.ts";
-import { AGENT_ROUTES, peerReturnedSchema } from "../../../core/api/agent-routes.ts";
+import {
+  AGENT_ROUTES,
+  type GrantRequestBody,
+  grantRequestSchema,
+  peerReturnedSchema,
+} from "../../../core/api/agent-routes.ts";
 import {
   type AgentHistoryEntry,
   type LossReviewRequest,
@@ -65,6 +70,8 @@ export interface AgentHandlers {
    * Handles a peer's restart notice. Returns the number of closed connections, or null if the sender is not that peer.
    */
   peerRestarted(site: string, address: string): Promise<number | null>;
+  /** Returns whether this site gives the primary a grant. Present only on the data sites of single-primary strategies. */
+  readonly grant?: (request: GrantRequestBody) => boolean;
   /** Records another host's probes of the client ports, and returns those to probe next. Absent on a witness. */
   readonly recordProbes?: (report: ProbeReport, sourceAddress: string) => Promise<readonly ProbeTarget[]>;
   /** Present only for single-primary strategies. */
@@ -336,6 +343,13 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
           error: "a restart can be reported only by the restarted site, from its own address",
         })
       : send(reply, 200, { ended: closedConnections });
+  });
+  app.post(AGENT_ROUTES.grant.path, (request, reply) => {
+    const denial = checkMachineAccess(requestPrincipal(request.raw));
+    if (denial !== null) return send(reply, 403, denial);
+    const parsed = grantRequestSchema.safeParse(request.body);
+    if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
+    return send(reply, 200, { site: handlers.site, isGranted: handlers.grant?.(parsed.data) ?? false });
   });
   app.post(AGENT_ROUTES.probes.path, { bodyLimit: PROBE_REPORT_BYTES_MAX }, async (request, reply) => {
     const denial = checkMachineAccess(requestPrincipal(request.raw));

@@ -1,6 +1,7 @@
 // Performs the lease holder's actions in order: put the ticket into the kernel, send the renewal, then confirm it. Only
 // the store's response is not awaited. This process may freeze at any point, because the kernel enforces the lease
 // (docs/explanation/failover.md#fencing).
+import type { LeaseRecord } from "../../../core/failover/epoch-records.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Fence } from "../../fence/contract.ts";
 import type { LeaseHolderAction, RenewalResponse } from "../../state-machine/lease-holder.ts";
@@ -12,6 +13,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { StoreEntry, StoreSwap } from "../../store/contract.ts";
 import type { StoreClient, SwapOutcome } from "../store/client.ts";
 import { parseClusterView, STATE_PREFIX, stateSwap } from "../store/state-records.ts";
+import type { GrantRequests } from "./grant-requests.ts";
 import type { LeaseLapses } from "./lapses.ts";
 
 export interface HolderActionsOptions {
@@ -20,10 +22,11 @@ export interface HolderActionsOptions {
   readonly author: string;
   readonly responseTimeoutMs: number;
   /** Returns additional writes for the renewal's swap. */
-  readonly extraWrites: (epoch: number, nowMs: number, opensFence: boolean) => StoreSwap["write"];
+  readonly extraWrites: (lease: LeaseRecord, nowMs: number, opensFence: boolean) => StoreSwap["write"];
   /** If true, a renewal sent now gets no ticket, so it keeps the lease without opening the fence. */
   readonly withholdsTicket: () => boolean;
   readonly lapseCount?: Pick<LeaseLapses, "recordConfirmation" | "recordEnd">;
+  readonly grantRequests?: Pick<GrantRequests, "onRenewalSent" | "onRenewed">;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -64,8 +67,10 @@ export function startHolderActions(options: HolderActionsOptions): HolderActions
     });
     const swap = {
       compare,
-      write: [...write, ...extraWrites(lease.epoch, clock.nowMs(), withheldNonce !== nonce)],
+      write: [...write, ...extraWrites(lease, clock.nowMs(), withheldNonce !== nonce)],
     };
+    if (withheldNonce !== nonce) options.grantRequests?.onRenewalSent(nonce, lease.epoch);
+    const sentAtMs = clock.nowMs();
     const memberIndex = unansweredAttempts;
     unansweredAttempts += 1;
     const swapOutcome = await withTimeout(responseTimeoutMs, signal, (timeoutSignal) =>
@@ -73,6 +78,7 @@ export function startHolderActions(options: HolderActionsOptions): HolderActions
     );
     const response = renewalResponseOf(swapOutcome);
     if (response.kind !== "unknown") unansweredAttempts = 0;
+    if (response.kind === "swapped") options.grantRequests?.onRenewed(sentAtMs);
     dispatch({ kind: "renewal", nonce, response });
   }
 

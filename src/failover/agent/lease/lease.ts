@@ -2,20 +2,21 @@
 // acceptable, and may read from a standby that follows the primary. The synchronous set is maintained here too.
 import { hasUserDatabases, type Plan, READERS_LAG_MAX_MS } from "../../../core/plan/plan.ts";
 import type { OutlastError } from "../../../core/outcome.ts";
-import { fenceHoldMs, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { fenceHoldMs, leaseDurationMs, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
 import { binlogResetProblem } from "../../../engines/shared/binlog-reset.ts";
 import { THROTTLING_LOG_SAMPLES_MAX, LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { mayRenewLease } from "../readiness/write-failures.ts";
+import { startGrantRequests } from "./grant-requests.ts";
 import { type HolderActions, startHolderActions } from "./holder-actions.ts";
 import { trackLeaseLapses } from "./lapses.ts";
 import { type LogPublisher, startLogPublisher } from "./log-publisher.ts";
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
 import type { NonceSource } from "./nonces.ts";
 import { NO_STALLS, recordRenewal, stallProblems, recordLeaseEnd } from "./stalls.ts";
-import { maintainSynchronousSet } from "./synchronous-set.ts";
+import { startSynchronousSet } from "./synchronous-set.ts";
 import { type ReadGate, startReadGate } from "./read-gate.ts";
 import { startWriteGate } from "./write-gate.ts";
 import { startFenceMonitor } from "./fence-monitor.ts";
@@ -93,15 +94,39 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
       lapseCount.check(clock.nowMs());
       if (plan.trigger === "automatic")
         problems.report("stalls", stallProblems(stalls, timings, clock.nowMs()));
+      problems.report("grants", grantRequests.problems());
       await coalescedSleep(clock, LAPSE_CHECK_MS, signal);
     }
   }
+  const synchronousSet = startSynchronousSet({
+    ...options,
+    author: authors.quorum,
+    isLapsed: lapseCount.isLapsed,
+  });
+  // The store cannot record what is acknowledged on grants, so the loss of a later failover needs a limit that is known beforehand.
+  const grantedLossMs = plan.acknowledgements === 0 && plan.hasStandbys ? rpoObjectiveMs : null;
+  const grantRequests = startGrantRequests({
+    ...options,
+    signal: options.fenceSignal,
+    lastConfirmation: () => holderActions.lastConfirmation(),
+    obstacle() {
+      if (plan.acknowledgements > 0)
+        return synchronousSet.hasUnrecordedWrites()
+          ? "its standbys may lack commits, and it cannot record that"
+          : null;
+      const lossMs = logPublisher.worstLagMs(clock.nowMs()) + leaseWaitMs(timings);
+      return lossMs > (grantedLossMs ?? Infinity) ? "a standby lags too much for the RPO objective" : null;
+    },
+  });
   const holderActions = startHolderActions({
     fence,
     storeClient,
     author: authors.renewals,
-    responseTimeoutMs: timings.ticketMs,
-    extraWrites: logPublisher.writes,
+    // A response that is too late for its ticket still gives the revision that the next renewal must compare.
+    responseTimeoutMs: leaseDurationMs(timings),
+    extraWrites: ({ epoch, nonce }, nowMs, opensFence) =>
+      logPublisher.writes(epoch, nowMs, opensFence, { afterNonce: nonce, lossMs: grantedLossMs }),
+    grantRequests,
     withholdsTicket: () => writeGate.evaluate() === "stopped",
     lapseCount: {
       ...lapseCount,
@@ -167,7 +192,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
       Promise.all([
         writeGate.run(),
         watchLapses(),
-        maintainSynchronousSet({ ...options, author: authors.quorum, isLapsed: lapseCount.isLapsed }),
+        synchronousSet.run(),
         fenceMonitor.run(),
         nonces.keepAhead(decisions.state, problems, clock, signal),
       ]),

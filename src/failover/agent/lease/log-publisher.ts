@@ -29,6 +29,7 @@ const logPositionsSchema = z.object({
   closesAtMs: z.number(),
   samples: z.array(z.object({ atMs: z.number(), position: z.number() })),
   hasUnflushedCommits: z.literal(true).optional(),
+  grants: z.object({ afterNonce: z.number(), lossMs: z.number().nullable() }).optional(),
 });
 
 /** Returns null if the key is absent or does not match the schema. */
@@ -49,11 +50,18 @@ export interface LogPublisher {
    * not extend the fence, and it repeats the samples of the last renewal that did. Newer samples would thin out the
    * older ones and push the loss bound above the one that admitted that renewal.
    */
-  writes(epoch: number, nowMs: number, opensFence?: boolean): StoreSwap["write"];
+  writes(
+    epoch: number,
+    nowMs: number,
+    opensFence?: boolean,
+    grants?: PublishedLogPositions["grants"],
+  ): StoreSwap["write"];
   /**
    * The time since the most advanced standby was caught up, according to the samples. Null if this site is not serving.
    */
   lagMs(nowMs: number): number | null;
+  /** The same for the least advanced promotable standby. It is infinite if one is not connected. */
+  worstLagMs(nowMs: number): number;
   /** The position from which this serving primary's log has gone back, or null if it has not. */
   resetFrom(): number | null;
 }
@@ -78,6 +86,7 @@ export function startLogPublisher(
   /** The most advanced standby's last known position, and the latest time at which the fence can close. */
   let bestStandbyPosition = 0;
   let closesAtMs = Number.NEGATIVE_INFINITY;
+  let worstStandbyPosition = -1;
   let flushCounters: FlushCountersRecord | undefined;
   let areCountersPublished = true;
   let lastPosition = 0;
@@ -94,6 +103,7 @@ export function startLogPublisher(
         samples = [];
         samplesAtLastOpening = null;
         bestStandbyPosition = 0;
+        worstStandbyPosition = -1;
         closesAtMs = Number.NEGATIVE_INFINITY;
       }
       sampledEpoch = epoch;
@@ -102,6 +112,9 @@ export function startLogPublisher(
       const promotable = promotableSites(state.settings.candidateSites, state.view);
       const standbys = replication.standbys.filter(({ name }) => promotable.includes(name));
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
+      const positionOf = (name: string) =>
+        name === site ? Infinity : (standbys.find((each) => each.name === name)?.flushed ?? -1);
+      worstStandbyPosition = Math.min(...promotable.map(positionOf));
       lastPosition = replication.flushed;
       hasUnflushedCommits = reading.kind === "known" && reading.value.hasUnflushedCommits === true;
       const publishedCounters = state.view?.flushCounters;
@@ -118,7 +131,7 @@ export function startLogPublisher(
         rpoObjectiveMs,
       );
     },
-    writes(epoch, nowMs, opensFence = true) {
+    writes(epoch, nowMs, opensFence = true, grants = undefined) {
       if (sampledEpoch !== epoch || samples.length === 0) return [];
       const sentAtMs = Math.ceil(nowMs);
       if (opensFence) samplesAtLastOpening = samples;
@@ -130,6 +143,7 @@ export function startLogPublisher(
         closesAtMs,
         samples: samplesAtLastOpening ?? samples,
         ...(hasUnflushedCommits && { hasUnflushedCommits }),
+        grants,
       };
       return [
         { key: LOG_POSITIONS_KEY, value: JSON.stringify(published) },
@@ -137,6 +151,7 @@ export function startLogPublisher(
       ];
     },
     resetFrom,
+    worstLagMs: (nowMs) => nowMs - (coveredUntilMs({ samples }, worstStandbyPosition) ?? -Infinity),
     lagMs(nowMs) {
       const first = samples[0];
       if (sampledEpoch === null || first === undefined) return null;

@@ -4,6 +4,7 @@ import { linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import { choosePrimary } from "../../state-machine/choose-primary.ts";
 import { currentSeals } from "../../state-machine/cluster-view.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
+import { silenceStartMs } from "../../state-machine/grants.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { FailoverPlan } from "../loop/options.ts";
@@ -49,7 +50,7 @@ export function isWithoutPrimary(state: FailoverState, sealingForMs: number, now
   const silenceLimitMs = silenceTimeoutMs(timings, epochRecord.falseAlarms);
   const timeoutMs =
     synchronousSet.acknowledgements === 0 ? silenceLimitMs : Math.max(silenceLimitMs, timings.stuckMs);
-  return nowMs - leaseSighting.silentSinceMs >= timeoutMs;
+  return nowMs - silenceStartMs(leaseSighting) >= timeoutMs;
 }
 
 export interface PrimaryWatch {

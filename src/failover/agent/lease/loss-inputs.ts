@@ -54,7 +54,8 @@ export function rankLogs(
     .toSorted((a, b) => candidates.indexOf(a.site) - candidates.indexOf(b.site));
 }
 
-export interface LossFindings extends Pick<FailoverLossInputs, "logs" | "publishedPositions"> {
+export interface LossFindings
+  extends Pick<FailoverLossInputs, "logs" | "publishedPositions" | "mayHaveGranted"> {
   /** Read from the store after the logs, together with `publishedPositions`. */
   readonly records: Pick<ClusterView, "lease" | "epoch" | "opened">;
 }
@@ -63,16 +64,15 @@ export interface LossFindings extends Pick<FailoverLossInputs, "logs" | "publish
 export function failoverLossInputs(
   plan: Pick<FailoverPlan, "hasStandbys" | "candidates">,
   { leaseSighting, view, settings }: FailoverState,
-  { records: { lease, epoch, opened }, publishedPositions, logs }: LossFindings,
+  { records: { lease, epoch, opened }, ...findings }: LossFindings,
   nowMs: number,
 ): FailoverLossInputs | null {
   if (lease === null || epoch === null || opened === null) return null;
   return {
     synchronousSet: opened.value,
     leaseRevision: epoch.value.phase === "opened" ? lease.revision : null,
-    publishedPositions,
+    ...findings,
     leaseSeenAtMs: leaseSighting?.leaseRevision === lease.revision ? leaseSighting.firstSeenAtMs : nowMs,
-    logs,
     expectedSites: plan.hasStandbys ? promotableSites(plan.candidates, view) : [],
     restartedPrimaryCheck: settings.restartedPrimaryCheck,
   };

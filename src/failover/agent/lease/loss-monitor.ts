@@ -21,6 +21,7 @@ import type { FailoverPlan } from "../loop/options.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
 import { parseClusterView, STATE_PREFIX } from "../store/state-records.ts";
+import type { Grantor } from "./grantor.ts";
 import { LOG_POSITIONS_KEY, parseLogPositions } from "./log-publisher.ts";
 import { type PrimaryWatch, shouldFailOverAutomatically, watchPrimary } from "./loss-decision.ts";
 import { failoverLossInputs, ownReportedLog, peerReportedLog, rankLogs } from "./loss-inputs.ts";
@@ -30,6 +31,7 @@ export interface LossMonitorOptions {
   readonly plan: FailoverPlan;
   readonly objectives: readonly Objective[];
   readonly decisions: DecisionLoop;
+  readonly grantor: Pick<Grantor, "withhold" | "mayHaveGrantedAfter">;
   readonly observed: () => Reading<MemberObservation>;
   readonly storeClient: Pick<StoreClient, "readKeys">;
   /** Starts an automatic failover that this site coordinates. The workflow records the estimate. */
@@ -57,7 +59,7 @@ const SILENT_MAX_MS = 250;
 const ASSESSED_KEYS = [...["lease", "epoch", "opened"].map((name) => STATE_PREFIX + name), LOG_POSITIONS_KEY];
 
 export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
-  const { site, plan, decisions, storeClient, failOver, clock, log, signal } = options;
+  const { site, plan, decisions, storeClient, grantor, failOver, clock, log, signal } = options;
   const rpoObjectiveMs = allowedLossMs(options.objectives);
   const peers = plan.members.filter(({ name }) => name !== site);
   let latest: { readonly assessment: LossAssessment; readonly atMs: number } | null = null;
@@ -87,7 +89,10 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     if (readOutcome.kind !== "done") return null;
     const records = parseClusterView(readOutcome.value);
     const positionsEntry = readOutcome.value.entries.find(({ key }) => key === LOG_POSITIONS_KEY);
-    const findings = { records, publishedPositions: parseLogPositions(positionsEntry?.value), logs };
+    const publishedPositions = parseLogPositions(positionsEntry?.value);
+    grantor.withhold(records.lease?.revision ?? 0);
+    const mayHaveGranted = publishedPositions !== null && grantor.mayHaveGrantedAfter(publishedPositions);
+    const findings = { records, publishedPositions, mayHaveGranted, logs };
     const nowMs = clock.nowMs();
     const inputs = failoverLossInputs(plan, decisions.state(), findings, nowMs);
     return inputs === null ? null : assessFailoverLoss(inputs, rpoObjectiveMs, nowMs);

@@ -5,6 +5,7 @@ import { leaseDurationMs } from "../../../core/failover/lease-timings.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
+import { lastSignOfLifeMs } from "../../state-machine/grants.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -126,9 +127,14 @@ export function startReadGate(options: ReadGateOptions): ReadGate {
   /** Not persisted, so a former primary has none, and neither has a restarted agent. */
   let lastContact: LastContact | null = null;
 
+  function renewedAtMs(): number {
+    const { leaseSighting } = state();
+    return leaseSighting === null ? Number.NEGATIVE_INFINITY : lastSignOfLifeMs(leaseSighting);
+  }
+
   function hasPrimary(): boolean {
-    const { view, leaseSighting, settings } = state();
-    const silentForMs = clock.nowMs() - (leaseSighting?.firstSeenAtMs ?? Number.NEGATIVE_INFINITY);
+    const { view, settings } = state();
+    const silentForMs = clock.nowMs() - renewedAtMs();
     return view?.epoch?.value.phase === "opened" && silentForMs < leaseDurationMs(settings.timings);
   }
 
@@ -138,8 +144,7 @@ export function startReadGate(options: ReadGateOptions): ReadGate {
     if (!replication.inRecovery) lastContact = null;
     if (epoch === null) return;
     logEnds = addLogEnd(logEnds, replication, atMs, boundMs);
-    const renewedAtMs = state().leaseSighting?.firstSeenAtMs ?? Number.NEGATIVE_INFINITY;
-    const untilMs = currentUntilMs(logEnds, replication.replayed, renewedAtMs);
+    const untilMs = currentUntilMs(logEnds, replication.replayed, renewedAtMs());
     if (untilMs !== null) lastContact = { epoch, atMs: untilMs, position: replication.replayed };
   }
 

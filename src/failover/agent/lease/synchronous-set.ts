@@ -106,7 +106,13 @@ const nothingTracked = (): Tracked => ({
   unprotectedWrites: null,
 });
 
-export async function maintainSynchronousSet(options: SynchronousSetOptions): Promise<void> {
+export interface SynchronousSetService {
+  /** Whether the last observation shows writes that the standbys may lack, while the store says that they have all. */
+  hasUnrecordedWrites(): boolean;
+  run(): Promise<void>;
+}
+
+export function startSynchronousSet(options: SynchronousSetOptions): SynchronousSetService {
   const { plan, member, poller, storeClient, decisions, clock, log, signal } = options;
   const actionTimeout = () =>
     AbortSignal.any([signal, abortAfter(linkTimeoutMs(ACTION_TIMEOUT_MS, "session", storeClient))]);
@@ -279,8 +285,24 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     if (outcome.kind === "done") tracked.loaded.recordCheckpoint();
   }
 
-  while (!signal.aborted) {
-    await reconcile();
-    await poller.nextObservation();
-  }
+  return {
+    hasUnrecordedWrites() {
+      const storedSet = servingOf(decisions.state())?.storedSet;
+      const observed = poller.observed();
+      const { replication, unprotected = [] } = observed.kind === "known" ? observed.value : {};
+      if (storedSet === undefined) return true;
+      if (unprotected.length > 0 && storedSet.unprotected === undefined) return true;
+      const commits =
+        replication === undefined
+          ? tracked.bypassedCommits
+          : trackBypassedCommits(tracked.bypassedCommits, replication, storedSet);
+      return commits?.requiredPosition != null && storedSet.acknowledgements > 0;
+    },
+    async run() {
+      while (!signal.aborted) {
+        await reconcile();
+        await poller.nextObservation();
+      }
+    },
+  };
 }

@@ -34,6 +34,7 @@ export function serveAgentApi(
     status: statusProvider.status,
     report: statusProvider.report,
     peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),
+    grant: context.grantor.grant,
     recordProbes: clientPath.receive,
     drills: options.drills,
     planFollower,

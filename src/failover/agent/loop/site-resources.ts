@@ -19,6 +19,7 @@ import {
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startStoreAccess, type StoreAccess } from "../store/access.ts";
 import type { StoreReplacement } from "../store-rebuild/replacement.ts";
+import type { Grantor } from "../lease/grantor.ts";
 import type { DecisionLoop } from "./decision-loop.ts";
 import {
   sitePortsOf,
@@ -59,6 +60,7 @@ export interface AgentContext extends SiteResources {
   readonly site: string;
   readonly plan: FailoverPlan;
   readonly decisions: DecisionLoop;
+  readonly grantor: Grantor;
   readonly problems: ProblemBoard;
   /**
    * States why this primary stops renewing its lease, or releases it. `words` is a clause that names the site. A later renewal

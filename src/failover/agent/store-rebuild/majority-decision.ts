@@ -155,9 +155,12 @@ function storeRefusal(own: SiteFacts, survivors: readonly SiteFacts[], siteCount
   if (newer !== undefined)
     return `a recovery has already been forced at ${newer.store.forcedRecovery?.site}, and ${own.site} is about to join it`;
   const sites = [own, ...survivors];
-  const inQuorum = sites.find((site) => readsStore(site) || site.fenceOpenFor !== null);
+  const inQuorum = sites.find((site) => readsStore(site));
   if (inQuorum !== undefined)
     return `the consensus store has a quorum, which ${inQuorum.site} can reach: run the command without --lost`;
+  const serving = survivors.find(({ fenceOpenFor }) => fenceOpenFor !== null);
+  if (serving !== undefined)
+    return `${serving.site} is still serving as the primary: use --to ${serving.site}`;
   // A rebuilt store may have fewer members than the plan has sites, so only the first one can be counted.
   const members = sites.filter(({ store }) => store.data !== "empty");
   return own.store.forcedRecovery === undefined && 2 * members.length > siteCount

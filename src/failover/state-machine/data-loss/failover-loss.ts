@@ -33,6 +33,8 @@ export interface FailoverLossInputs {
    */
   readonly leaseRevision: number | null;
   readonly publishedPositions: PublishedLogPositions | null;
+  /** The primary may have served on grants after it published them. */
+  readonly mayHaveGranted?: boolean;
   /** When this agent first saw that lease, on its own clock. */
   readonly leaseSeenAtMs: number;
   /** The sites that respond, in order of preference. */
@@ -170,6 +172,7 @@ export function assessFailoverLoss(
               atMs: leaseSeenAtMs - (primaryPositions.sentAtMs - lastSample.atMs),
             },
       leaseEndMs: primaryPositions?.closesAtMs ?? null,
+      ...(inputs.mayHaveGranted === true && { grantedLossMs: primaryPositions?.grants?.lossMs ?? null }),
     },
     nowMs,
   );

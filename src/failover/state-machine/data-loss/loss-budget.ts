@@ -25,6 +25,8 @@ export interface LossInputs {
   readonly lastKnown: { readonly position: number; readonly atMs: number } | null;
   /** The end of the old primary's lease, on its own clock. It cannot have acknowledged a write after this time. */
   readonly leaseEndMs: number | null;
+  /** Present if it may have served on grants after that: the most that a standby can lack since, or null if unknown. */
+  readonly grantedLossMs?: number | null;
 }
 
 export type LossDecision =
@@ -74,7 +76,14 @@ export interface LossAssessment {
 }
 
 export function estimateLoss(inputs: LossInputs, nowMs: number): LossEstimate {
-  const { hasAllWrites, chosenPosition, replicatedUntilMs, lastKnown, leaseEndMs } = inputs;
+  const {
+    hasAllWrites,
+    chosenPosition,
+    replicatedUntilMs,
+    lastKnown,
+    leaseEndMs,
+    grantedLossMs = 0,
+  } = inputs;
   const lastKnownAged =
     lastKnown === null ? null : { position: lastKnown.position, ageMs: nowMs - lastKnown.atMs };
   if (hasAllWrites) return { bytes: 0, ms: 0, lastKnown: lastKnownAged };
@@ -84,7 +93,9 @@ export function estimateLoss(inputs: LossInputs, nowMs: number): LossEstimate {
       lastKnown === null || chosenPosition === null ? null : Math.max(0, lastKnown.position - chosenPosition),
     // An upper bound: from the last surviving write to the last instant at which the old primary could acknowledge one.
     ms:
-      replicatedUntilMs === null || leaseEndMs === null ? null : Math.max(0, leaseEndMs - replicatedUntilMs),
+      replicatedUntilMs === null || leaseEndMs === null || grantedLossMs === null
+        ? null
+        : Math.max(grantedLossMs, leaseEndMs - replicatedUntilMs),
     lastKnown: lastKnownAged,
   };
 }

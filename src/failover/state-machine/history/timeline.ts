@@ -1,6 +1,7 @@
 // Tracks when one site sees each stage of a change of primary. All times are on that site's monotonic clock. Pure.
 import type { TimelineEvent } from "../../../core/api/agent-workflows.ts";
 import { currentSeals } from "../cluster-view.ts";
+import { lastSignOfLifeMs } from "../grants.ts";
 import type { FailoverState } from "../site-state.ts";
 import type { DecisionRecord } from "./decision-record.ts";
 
@@ -62,7 +63,7 @@ function beforeChange(timeline: Timeline, { previous, state, nowMs }: DecisionRe
       ? withEvent({ ...timeline, events: [], silentMs: null }, "last-renewal", nowMs)
       : withEvent(timeline, "released", nowMs);
   return pendingSwap?.purpose === "start-failover" && timeline.silentMs === null && leaseSighting !== null
-    ? { ...timeline, silentMs: Math.round(pendingSwap.sentAtMs - leaseSighting.firstSeenAtMs) }
+    ? { ...timeline, silentMs: Math.round(pendingSwap.sentAtMs - lastSignOfLifeMs(leaseSighting)) }
     : timeline;
 }
 

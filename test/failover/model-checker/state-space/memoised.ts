@@ -29,17 +29,21 @@ const CHANGES: readonly SiteChange[] = [
   "rewind",
   "write",
   "sleep",
+  "ask for grants",
+  "receive grant",
 ];
 const CHANGE_NUMBER = new Map(CHANGES.map((change, number) => [change, number]));
 
 /** Encodes an agent's input and its interruption point as one number. */
 function codeOf(what: AgentInput, stop: InterruptionPoint | null): number {
-  const { flushed, report, answer, swapped, releaseTo, ticks, reads } = what;
+  const { flushed, report, answer, swapped, releaseTo, grantFor, isGranted, ticks, reads } = what;
   let code = flushed;
   code = code * 2 + (report ? 1 : 0);
   code = code * 3 + (answer === null ? 0 : answer === "renewals" ? 1 : 2);
   code = code * 2 + (swapped ? 1 : 0);
   code = code * 8 + (releaseTo === null ? 0 : releaseTo + 1);
+  code = code * 16 + grantFor;
+  code = code * 2 + (isGranted ? 1 : 0);
   code = code * 4 + (ticks === null ? 0 : ticks + 1);
   code = code * 2 + (reads ? 1 : 0);
   return code * 64 + (stop === null ? 0 : 1 + stop.after * 2 + (stop.kind === "freeze" ? 1 : 0));

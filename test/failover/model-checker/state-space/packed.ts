@@ -21,6 +21,7 @@ const FAULTS: readonly (keyof FaultBudget)[] = [
   "losses",
   "cuts",
   "delays",
+  "grants",
 ];
 
 export interface PackedWorlds {

@@ -21,9 +21,11 @@ const NOW_MS = CLOCK * TICK_MS;
 export function relativeSite(site: WorldSite, view: ClusterView | null): WorldSite {
   const shift = CLOCK - site.clock;
   const live = liveNonces(site);
+  const { grants, ...rest } = site;
   const { agent } = site;
   return {
-    ...site,
+    ...rest,
+    ...(grants !== undefined && live.has(grants.nonce) && { grants }),
     clock: CLOCK,
     nextNonce: NEXT_NONCE,
     agent: agent === null ? null : relativeAgent(agent, shift * TICK_MS, view),
@@ -52,6 +54,9 @@ function relativeAgent(agent: FailoverState, shiftMs: number, view: ClusterView 
     leaseSighting: leaseSighting && {
       ...leaseSighting,
       firstSeenAtMs: since(leaseSighting.firstSeenAtMs, waitMs),
+      ...(leaseSighting.grantedAtMs !== undefined && {
+        grantedAtMs: since(leaseSighting.grantedAtMs, waitMs),
+      }),
       silentSinceMs: since(leaseSighting.silentSinceMs, Math.max(silenceMs, stuckMs)),
     },
     expiryWait: expiryWait && { ...expiryWait, sinceMs: since(expiryWait.sinceMs, waitMs) },

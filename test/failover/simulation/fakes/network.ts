@@ -1,12 +1,14 @@
 // Simulates the links between machines, with latency, jitter, packet loss and partitions in either direction.
 import type { Machine, SimulatedProcess, World } from "./machine.ts";
 
-/** One direction of a link. Faults add to the last three fields, so they can overlap. */
+/** One direction of a link. Faults add to the other fields, so they can overlap. */
 export interface Link {
   readonly latencyMs: number;
   cuts: number;
   extraDelayMs: number;
   lossRate: number;
+  /** A firewall drops what is sent to these ports. */
+  readonly blockedPorts: Set<readonly number[]>;
 }
 
 export interface CallLimits {
@@ -43,6 +45,9 @@ const RETRANSMIT_MS = 200;
 const RETRANSMITS_MAX = 6;
 const LOOPBACK_MS = 0.1;
 
+const isBlocked = ({ blockedPorts }: Link, port: number): boolean =>
+  blockedPorts.size > 0 && [...blockedPorts].some((ports) => ports.includes(port));
+
 export function newNetwork(
   { time, random }: World,
   machines: readonly Machine[],
@@ -53,6 +58,7 @@ export function newNetwork(
     cuts: 0,
     extraDelayMs: 0,
     lossRate: 0,
+    blockedPorts: new Set(),
   });
   const links = new Map(
     machines.map((from) => [from, new Map(machines.map((to) => [to, newLink(from, to)]))]),
@@ -129,7 +135,7 @@ export function newNetwork(
     link,
     send<Server>(from: Machine, to: Machine, port: number, receive: (server: Server) => void) {
       const path = link(from, to);
-      if (path.cuts > 0 || !from.isOn) return;
+      if (path.cuts > 0 || !from.isOn || isBlocked(path, port)) return;
       time.afterQuietly(delayMs(path), () => {
         const server = to.listeners.get(port);
         server?.process.deliver(() => receive(server as Server));
@@ -143,6 +149,7 @@ export function newNetwork(
       limits: CallLimits,
     ) =>
       exchange<T>(caller, address, limits, (target, respond) => {
+        if (isBlocked(link(caller.machine, target), port)) return;
         const server = target.listeners.get(port);
         if (server === undefined) return respond("refused");
         const resets = resetsOf(server.process);
