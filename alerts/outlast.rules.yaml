@@ -80,7 +80,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "One more consensus store member failure stops lease renewals: {{ $value }} members are in contact"
-          next: Restore the missing member or its site first. Without a quorum, the primary fences itself.
+          next: Restore the missing member or its site first. Without a quorum, no failover is possible, and writes stop if a data site is down.
       - alert: OutlastStoreNotRead
         expr: outlast_store_read_age_seconds > 3
         for: 2s

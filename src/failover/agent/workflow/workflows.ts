@@ -34,7 +34,7 @@ import { startPrimaryDrain } from "../member/drain.ts";
 import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 import { newWorkflowId, openWorkflowStore } from "./store.ts";
 import { waitForCatchUp } from "../lease/handover.ts";
-import { startLossMonitor } from "../lease/loss-monitor.ts";
+import { type LossMonitorOptions, startLossMonitor } from "../lease/loss-monitor.ts";
 import type { StepContext } from "./step-performers.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import { requireReplication } from "../loop/options.ts";
@@ -49,6 +49,7 @@ import { currentHost } from "../../host.ts";
 
 export interface WorkflowServicesOptions
   extends Omit<OperationRunnerOptions, "workflows">,
+    Pick<LossMonitorOptions, "grantor">,
     Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
   readonly engine: Engine;
   readonly problems: ProblemBoard;
