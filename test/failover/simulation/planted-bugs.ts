@@ -93,7 +93,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   /** The loss estimate overlooked what the primary had acknowledged on grants. */
   "forgotten-grants": {
     incident: "standbys-fall-behind-on-grants",
-    edits: [["failover/state-machine/data-loss/failover-loss.ts", "inputs.mayHaveGranted === true", "false"]],
+    edits: [["failover/state-machine/data-loss/failover-loss.ts", 'hasGranted === "no"', "true"]],
   },
   /** A primary that could not open a database kept its role. */
   "ignored-damage": {

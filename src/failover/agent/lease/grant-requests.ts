@@ -1,6 +1,6 @@
 // Asks the other data sites for grants while the store does not answer the primary's renewals (src/failover/state-machine/grants.ts).
 import { AGENT_ROUTES, type GrantRequestBody, grantResponseSchema } from "../../../core/api/agent-routes.ts";
-import { renewalPeriodMs } from "../../../core/failover/link-timings.ts";
+import { linkTimeoutMs, renewalPeriodMs } from "../../../core/failover/link-timings.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { type Problem, warning } from "../../../core/problem.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
@@ -61,9 +61,10 @@ export function startGrantRequests(options: GrantRequestOptions): GrantRequests 
 
   async function ask(request: GrantRequestBody, askedAtMs: number): Promise<void> {
     const obstacle = options.obstacle();
+    // A response after the ticket has expired still leaves an open connection for the next request.
     const refusals =
       obstacle === null
-        ? await withTimeout(timings.ticketMs, signal, (deadline) =>
+        ? await withTimeout(linkTimeoutMs(timings.ticketMs, "request", timings), signal, (deadline) =>
             Promise.all(peers.map((peer) => requestGrant(peer, request, deadline))),
           )
         : [obstacle];

@@ -60,10 +60,10 @@ const publishedAt = (afterNonce: number) => ({
 test("a restarted agent gives no grant, and assumes earlier ones, until it has seen two renewals", () => {
   const site = standby();
   site.see(1, 1, 2);
-  assert.deepEqual([site.grant(REQUEST), site.mayHaveGrantedAfter(publishedAt(7))], [false, true]);
-  assert.equal(site.mayHaveGrantedAfter({ ...publishedAt(7), grants: undefined }), false);
+  assert.deepEqual([site.grant(REQUEST), site.grantsAfter(publishedAt(7))], [false, "unknown"]);
+  assert.equal(site.grantsAfter({ ...publishedAt(7), grants: undefined }), "no");
   site.see(3);
-  assert.deepEqual([site.mayHaveGrantedAfter(publishedAt(7)), site.grant(REQUEST)], [false, true]);
+  assert.deepEqual([site.grantsAfter(publishedAt(7)), site.grant(REQUEST)], ["no", true]);
 });
 
 test("a grant counts in the estimate until a renewal that was sent no earlier is stored", () => {
@@ -72,8 +72,8 @@ test("a grant counts in the estimate until a renewal that was sent no earlier is
   site.grant(REQUEST);
   site.see(4);
   assert.deepEqual(
-    [7, 8].map((nonce) => site.mayHaveGrantedAfter(publishedAt(nonce))),
-    [true, false],
+    [7, 8].map((nonce) => site.grantsAfter(publishedAt(nonce))),
+    ["yes", "no"],
   );
 });
 

@@ -5,6 +5,7 @@ import type { PublishedLogPositions } from "../../state-machine/data-loss/primar
 import { mayGrant } from "../../state-machine/grants.ts";
 import type { DecisionRecord } from "../../state-machine/history/decision-record.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
+import type { Certainty } from "../../status/workload-status.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 
 export interface Grantor {
@@ -12,8 +13,8 @@ export interface Grantor {
   grant(request: GrantRequestBody): boolean;
   /** Gives no further grant until this lease is renewed, so that an estimate which is based on it stays true. */
   withhold(leaseRevision: number): void;
-  /** Whether the primary may have had a grant from this site after it published these positions. */
-  mayHaveGrantedAfter(published: PublishedLogPositions): boolean;
+  /** Whether the primary has had a grant from this site after it published these positions. */
+  grantsAfter(published: PublishedLogPositions): Certainty;
 }
 
 /**
@@ -46,7 +47,10 @@ export function newGrantor(decisions: () => Pick<DecisionLoop, "state" | "dispat
     withhold(leaseRevision) {
       withheldRevision = Math.max(withheldRevision, leaseRevision);
     },
-    mayHaveGrantedAfter: ({ epoch, grants }) =>
-      grants !== undefined && (!knowsAllGrants(epoch) || term.grantedNonce > grants.afterNonce),
+    grantsAfter({ epoch, grants }) {
+      if (grants === undefined) return "no";
+      if (!knowsAllGrants(epoch)) return "unknown";
+      return term.grantedNonce > grants.afterNonce ? "yes" : "no";
+    },
   };
 }

@@ -72,6 +72,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     plan.policy.logSamplesMax ?? defaultSamplesMax,
     rpoObjectiveMs,
   );
+  const isStoredAsSynchronous = () => (decisions.state().view?.opened?.value.acknowledgements ?? 0) > 0;
   const writeGate = startWriteGate({
     site,
     plan,
@@ -80,7 +81,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     leaseMs: leaseWaitMs(timings) + PUBLISH_DELAY_MS,
     logPublisher,
     isDegraded: () => decisions.state().view?.opened?.value.degraded === true,
-    isStoredAsSynchronous: () => (decisions.state().view?.opened?.value.acknowledgements ?? 0) > 0,
+    isStoredAsSynchronous,
     member,
     observed: poller.observed,
     clock,
@@ -104,18 +105,20 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     isLapsed: lapseCount.isLapsed,
   });
   // The store cannot record what is acknowledged on grants, so the loss of a later failover needs a limit that is known beforehand.
-  const grantedLossMs = plan.acknowledgements === 0 && plan.hasStandbys ? rpoObjectiveMs : null;
+  const grantedLossMs = plan.hasStandbys ? rpoObjectiveMs : null;
   const grantRequests = startGrantRequests({
     ...options,
     signal: options.fenceSignal,
     lastConfirmation: () => holderActions.lastConfirmation(),
     obstacle() {
-      if (plan.acknowledgements > 0)
+      if (isStoredAsSynchronous())
         return synchronousSet.hasUnrecordedWrites()
           ? "its standbys may lack commits, and it cannot record that"
           : null;
       const lossMs = logPublisher.worstLagMs(clock.nowMs()) + leaseWaitMs(timings);
-      return lossMs > (grantedLossMs ?? Infinity) ? "a standby lags too much for the RPO objective" : null;
+      return lossMs > (grantedLossMs ?? Infinity)
+        ? "commits wait for no standby, and one lags too much for the RPO objective"
+        : null;
     },
   });
   const holderActions = startHolderActions({

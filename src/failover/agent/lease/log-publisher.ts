@@ -60,7 +60,7 @@ export interface LogPublisher {
    * The time since the most advanced standby was caught up, according to the samples. Null if this site is not serving.
    */
   lagMs(nowMs: number): number | null;
-  /** The same for the least advanced promotable standby. It is infinite if one is not connected. */
+  /** The same for the least advanced candidate, even if that cannot be promoted now. It is infinite if one is not connected. */
   worstLagMs(nowMs: number): number;
   /** The position from which this serving primary's log has gone back, or null if it has not. */
   resetFrom(): number | null;
@@ -113,8 +113,8 @@ export function startLogPublisher(
       const standbys = replication.standbys.filter(({ name }) => promotable.includes(name));
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
       const positionOf = (name: string) =>
-        name === site ? Infinity : (standbys.find((each) => each.name === name)?.flushed ?? -1);
-      worstStandbyPosition = Math.min(...promotable.map(positionOf));
+        name === site ? Infinity : (replication.standbys.find((each) => each.name === name)?.flushed ?? -1);
+      worstStandbyPosition = Math.min(...state.settings.candidateSites.map(positionOf));
       lastPosition = replication.flushed;
       hasUnflushedCommits = reading.kind === "known" && reading.value.hasUnflushedCommits === true;
       const publishedCounters = state.view?.flushCounters;
@@ -131,7 +131,7 @@ export function startLogPublisher(
         rpoObjectiveMs,
       );
     },
-    writes(epoch, nowMs, opensFence = true, grants = undefined) {
+    writes(epoch, nowMs, opensFence = true, grants?) {
       if (sampledEpoch !== epoch || samples.length === 0) return [];
       const sentAtMs = Math.ceil(nowMs);
       if (opensFence) samplesAtLastOpening = samples;

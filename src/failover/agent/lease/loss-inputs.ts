@@ -54,8 +54,7 @@ export function rankLogs(
     .toSorted((a, b) => candidates.indexOf(a.site) - candidates.indexOf(b.site));
 }
 
-export interface LossFindings
-  extends Pick<FailoverLossInputs, "logs" | "publishedPositions" | "mayHaveGranted"> {
+export interface LossFindings extends Pick<FailoverLossInputs, "logs" | "publishedPositions" | "hasGranted"> {
   /** Read from the store after the logs, together with `publishedPositions`. */
   readonly records: Pick<ClusterView, "lease" | "epoch" | "opened">;
 }

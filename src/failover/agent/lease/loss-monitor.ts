@@ -31,7 +31,7 @@ export interface LossMonitorOptions {
   readonly plan: FailoverPlan;
   readonly objectives: readonly Objective[];
   readonly decisions: DecisionLoop;
-  readonly grantor: Pick<Grantor, "withhold" | "mayHaveGrantedAfter">;
+  readonly grantor: Pick<Grantor, "withhold" | "grantsAfter">;
   readonly observed: () => Reading<MemberObservation>;
   readonly storeClient: Pick<StoreClient, "readKeys">;
   /** Starts an automatic failover that this site coordinates. The workflow records the estimate. */
@@ -90,9 +90,10 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     const records = parseClusterView(readOutcome.value);
     const positionsEntry = readOutcome.value.entries.find(({ key }) => key === LOG_POSITIONS_KEY);
     const publishedPositions = parseLogPositions(positionsEntry?.value);
-    grantor.withhold(records.lease?.revision ?? 0);
-    const mayHaveGranted = publishedPositions !== null && grantor.mayHaveGrantedAfter(publishedPositions);
-    const findings = { records, publishedPositions, mayHaveGranted, logs };
+    const hasGranted = publishedPositions === null ? "no" : grantor.grantsAfter(publishedPositions);
+    // An estimate that allows for grants stays true after further ones.
+    if (hasGranted !== "yes") grantor.withhold(records.lease?.revision ?? 0);
+    const findings = { records, publishedPositions, hasGranted, logs };
     const nowMs = clock.nowMs();
     const inputs = failoverLossInputs(plan, decisions.state(), findings, nowMs);
     return inputs === null ? null : assessFailoverLoss(inputs, rpoObjectiveMs, nowMs);

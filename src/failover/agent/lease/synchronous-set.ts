@@ -107,7 +107,7 @@ const nothingTracked = (): Tracked => ({
 });
 
 export interface SynchronousSetService {
-  /** Whether the last observation shows writes that the standbys may lack, while the store says that they have all. */
+  /** Whether the standbys may lack writes of which a failover might not know. */
   hasUnrecordedWrites(): boolean;
   run(): Promise<void>;
 }
@@ -120,6 +120,7 @@ export function startSynchronousSet(options: SynchronousSetOptions): Synchronous
   let tracked = nothingTracked();
   /** When the last step was decided. Only an observation requested later shows its effect. */
   let decidedAtMs = Number.NEGATIVE_INFINITY;
+  let countedObservation: ReplicationView | undefined;
   let servedEpoch: { readonly epoch: number; readonly sinceMs: number } | null = null;
 
   async function reconcile(): Promise<void> {
@@ -152,14 +153,21 @@ export function startSynchronousSet(options: SynchronousSetOptions): Synchronous
       await performStep(serving, setStateOf(serving, replication, nowMs), servedEpoch.sinceMs);
   }
 
+  /** Counts each observation once, because the required position must come from a later one than the counter. */
+  function hasBypassedCommits(storedSet: SynchronousSet, replication: ReplicationView | undefined): boolean {
+    if (replication !== undefined && replication !== countedObservation)
+      tracked.bypassedCommits = trackBypassedCommits(tracked.bypassedCommits, replication, storedSet);
+    countedObservation = replication;
+    return tracked.bypassedCommits?.requiredPosition != null && storedSet.acknowledgements > 0;
+  }
+
   /** Returns the record to store, if the stored one misstates which writes the standbys may lack. */
   function trackUnreplicatedWrites(
     { view, storedSet }: Serving,
     replication: ReplicationView,
     unprotected: MemberObservation["unprotected"],
   ): { readonly next: SynchronousSet; readonly description: string } | null {
-    tracked.bypassedCommits = trackBypassedCommits(tracked.bypassedCommits, replication, storedSet);
-    const isBypassed = tracked.bypassedCommits.requiredPosition !== null && storedSet.acknowledgements > 0;
+    const isBypassed = hasBypassedCommits(storedSet, replication);
     if (isBypassed !== (storedSet.bypassed === true) && records.isCurrent(view))
       return {
         next: { ...storedSet, bypassed: isBypassed || undefined },
@@ -292,11 +300,7 @@ export function startSynchronousSet(options: SynchronousSetOptions): Synchronous
       const { replication, unprotected = [] } = observed.kind === "known" ? observed.value : {};
       if (storedSet === undefined) return true;
       if (unprotected.length > 0 && storedSet.unprotected === undefined) return true;
-      const commits =
-        replication === undefined
-          ? tracked.bypassedCommits
-          : trackBypassedCommits(tracked.bypassedCommits, replication, storedSet);
-      return commits?.requiredPosition != null && storedSet.acknowledgements > 0;
+      return hasBypassedCommits(storedSet, replication);
     },
     async run() {
       while (!signal.aborted) {

@@ -69,7 +69,7 @@ test("each refusal names its cause", () => {
     [inputs({}, { lost: ["a", "b", "c", "z"] }), /no site z/],
     [inputs({ c: site("c") }, { lost: ["a", "b"] }), /are a majority/],
     [inputs({ d: site("d", { store: { ...DOWN, readAgeMs: 200 } }) }), /has a quorum, which d can reach/],
-    [inputs({ d: site("d", { fenceOpenFor: 3 }) }), /has a quorum/],
+    [inputs({ d: site("d", { fenceOpenFor: 3 }) }), /still serving as the primary: use --to d/],
     [
       inputs({ d: site("d", { store: { ...DOWN, forcedRecovery: forcedAt("d") } }) }),
       /already been forced at d/,

@@ -41,7 +41,7 @@ export function decideTwoSiteRebuild(request: StoreRebuildRequest, facts: TwoSit
   const isPreview = Array.isArray(request.lost);
   if (other?.isServing === true)
     return {
-      refused: `${lost} is not lost: its agent and the consensus store both answer. Run the command without --lost`,
+      refused: `${lost} is not lost: its agent answers, and it is serving or has the consensus store. Run the command without --lost`,
     };
   const outdated = newerEpochRefusal(request.lastEpoch, status);
   if (outdated !== null) return outdated;

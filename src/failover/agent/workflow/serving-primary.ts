@@ -28,6 +28,7 @@ export async function isPrimaryServing(
   const { view, leaseSighting } = state();
   if (view?.epoch?.value.phase !== "opened" || view.lease === null) return false;
   const { revision, value: lease } = view.lease;
+  if (clock.nowMs() - (leaseSighting?.servingAtMs ?? -Infinity) < lease.fenceMs) return true;
   const silentMs = leaseSighting === null ? 0 : clock.nowMs() - leaseSighting.silentSinceMs;
   const timeoutMs = Math.min(RENEWAL_WAIT_MAX_MS, leaseDurationMs(lease) - silentMs);
   const isRenewed = () => isRenewedAfter(state().view, revision);

@@ -33,8 +33,8 @@ export interface FailoverLossInputs {
    */
   readonly leaseRevision: number | null;
   readonly publishedPositions: PublishedLogPositions | null;
-  /** The primary may have served on grants after it published them. */
-  readonly mayHaveGranted?: boolean;
+  /** Whether this site gave the primary a grant after it had published them. The default is "no". */
+  readonly hasGranted?: "yes" | "no" | "unknown";
   /** When this agent first saw that lease, on its own clock. */
   readonly leaseSeenAtMs: number;
   /** The sites that respond, in order of preference. */
@@ -100,6 +100,21 @@ function relianceOnRestartedVoters(
     : synchronousSet.standbys.filter((voter) =>
         completeLogs.some((log) => log.site === voter && hasRestarted(log)),
       );
+}
+
+/** The most that the chosen site can lack of what the primary acknowledged on grants, or null if that is unknown. */
+function lossOnGrantsMs(
+  { hasGranted = "no", synchronousSet, publishedPositions, logs }: FailoverLossInputs,
+  chosenSite: string | undefined,
+): number | null {
+  if (hasGranted === "no") return 0;
+  // Nothing was published meanwhile, so no record shows what a restart has cost that site.
+  const mayHaveLostLog =
+    hasGranted === "yes" &&
+    logs.some((log) => log.site === chosenSite && (hasRestarted(log) || hasDoubt(log, "incomplete")));
+  return mayHaveLostLog || synchronousSet.acknowledgements > 0
+    ? null
+    : (publishedPositions?.grants?.lossMs ?? null);
 }
 
 export function assessFailoverLoss(
@@ -172,7 +187,7 @@ export function assessFailoverLoss(
               atMs: leaseSeenAtMs - (primaryPositions.sentAtMs - lastSample.atMs),
             },
       leaseEndMs: primaryPositions?.closesAtMs ?? null,
-      ...(inputs.mayHaveGranted === true && { grantedLossMs: primaryPositions?.grants?.lossMs ?? null }),
+      grantedLossMs: lossOnGrantsMs(inputs, mostAdvanced?.site),
     },
     nowMs,
   );

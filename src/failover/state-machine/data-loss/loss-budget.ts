@@ -25,7 +25,7 @@ export interface LossInputs {
   readonly lastKnown: { readonly position: number; readonly atMs: number } | null;
   /** The end of the old primary's lease, on its own clock. It cannot have acknowledged a write after this time. */
   readonly leaseEndMs: number | null;
-  /** Present if it may have served on grants after that: the most that a standby can lack since, or null if unknown. */
+  /** The most that the chosen log can lack of what was acknowledged on grants after that, or null if unknown. The default is 0. */
   readonly grantedLossMs?: number | null;
 }
 

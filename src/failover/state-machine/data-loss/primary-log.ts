@@ -22,7 +22,7 @@ export interface PublishedLogPositions {
   /** From `MemberObservation`: the log may lack the latest acknowledged commits. */
   readonly hasUnflushedCommits?: true | undefined;
   /**
-   * A grant for a later nonce keeps the fence open beyond `closesAtMs`. No promotable standby then lacks more than `lossMs`,
+   * A grant for a later nonce keeps the fence open beyond `closesAtMs`. No candidate then lacks more than `lossMs`,
    * which is null if the primary sets no such limit. Absent if the primary never asks for grants.
    */
   readonly grants?: { readonly afterNonce: number; readonly lossMs: number | null } | undefined;

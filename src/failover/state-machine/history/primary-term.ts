@@ -74,13 +74,25 @@ export const heldEpoch = ({ holder, view, distrustReason }: FailoverState): numb
 const significantDelayMs = ({ settings: { timings } }: FailoverState): number =>
   (timings.silenceMs - timings.renewalMs) / 2;
 
-function withRenewals(term: PrimaryTerm, { previous, state, nowMs, lateMs }: DecisionRecord): PrimaryTerm {
+function withRenewals(
+  term: PrimaryTerm,
+  { previous, event, state, nowMs, lateMs }: DecisionRecord,
+): PrimaryTerm {
   const [before, { holder, site }] = [previous.holder, state];
   if (before.kind !== "holding" || holder.kind !== "holding") return term;
   const renewedAtMs = before.pendingAttempts[0]?.sentAtMs;
   if (renewedAtMs !== undefined && holder.pendingAttempts.length === 0) {
     const causes = term.causes.filter(({ atMs }) => atMs > renewedAtMs);
     return { ...term, phase: "serving", causes, renewedAtMs, unansweredSinceMs: null };
+  }
+  const granted = holder.pendingAttempts.find(
+    ({ nonce }) => event.kind === "granted" && event.nonce === nonce,
+  );
+  if (granted !== undefined) {
+    const causes = term.causes.filter(
+      ({ kind, atMs }) => kind === "store-unreachable" || atMs > granted.sentAtMs,
+    );
+    return { ...term, phase: "serving", causes, renewedAtMs: granted.sentAtMs };
   }
   if (term.phase === "lapsed") return term;
   if (holder.pendingAttempts.at(-1)?.nonce === before.pendingAttempts.at(-1)?.nonce) return term;
