@@ -12,8 +12,11 @@ import {
 import type { Bar } from "../../bench/report.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { strategyOf } from "../../src/strategies/table.ts";
+import { withShortestTolerance } from "../support/shortest-tolerance.ts";
 
 const read = (file: string) => readFileSync(file, "utf8");
+/** The recorded benchmarks ran with the shortest tolerance. */
+const benchmarkedPlan = async (file: string) => withShortestTolerance(await loadPlan(file));
 
 function assertAccurate(what: string, predictedMs: number, measuredMs: number | null | undefined): void {
   assert.ok(typeof measuredMs === "number", `${what}: no median is recorded`);
@@ -50,7 +53,7 @@ const RECORDED = [
 for (const [example, bench, figure, timeoutMs, regions] of RECORDED)
   test(`${example}: the prediction for the virtual IP matches the benchmark ${bench}`, async () => {
     const { bars } = JSON.parse(read(`bench/results/${bench}.json`)) as { bars: Bar[] };
-    const predict = await strategyOf(await loadPlan(`examples/${example}.yaml`)).loadPredictor();
+    const predict = await strategyOf(await benchmarkedPlan(`examples/${example}.yaml`)).loadPredictor();
     const clients = { path: "virtual-ip", timeoutMs, regions } as const;
     const { recoveryTimeMs } = predict({ effect: "site-unreachable" }, true, "paris", clients);
     assertAccurate(figure, recoveryTimeMs, bars.find(({ name }) => name === figure)?.figure);
@@ -70,7 +73,7 @@ const NOT_CALIBRATED = [
 test("every example's prediction matches the benchmark predictions, and no run exceeded its worst case", async () => {
   const { plans } = JSON.parse(read(RESULTS_FILE)) as { plans: PredictionRecord[] };
   for (const file of globSync("examples/*.yaml")) {
-    const plan = await loadPlan(file);
+    const plan = await benchmarkedPlan(file);
     const expected = await expectedOfDrill(plan, file);
     if (expected.kind !== "drilled" || NOT_CALIBRATED.includes(file)) continue;
     const recorded = plans.find(({ example }) => example === basename(file, ".yaml"));

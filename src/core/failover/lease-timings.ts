@@ -2,8 +2,9 @@
 // contention on the store's disk, not by CPU load (docs/explanation/benchmarks.md), so shorter leases need a dedicated
 // disk for the store.
 import type { LeaseRecord, LeaseTimings } from "./epoch-records.ts";
-import type { Strategy } from "../plan/plan.ts";
+import type { Plan, Strategy } from "../plan/plan.ts";
 
+/** The timings of the shortest tolerance, and the defaults of the keys in `spec.strategy.lease`. */
 export const DEFAULT_LEASE_TIMINGS: LeaseTimings = {
   ticketMs: 400,
   fenceMs: 600,
@@ -25,14 +26,52 @@ export const SHORTEST_LEASE_TIMINGS: LeaseTimings = {
   silenceMs: 360,
 };
 
+export const TOLERANCE_MIN_MS = 500;
 export const TOLERANCE_MAX_MS = 60_000;
+const DEFAULT_TOLERANCE_MAX_MS = 5_000;
+
+/** A fifth of the strictest RTO objective, between 500 ms and 5 s (docs/adr/0093). */
+export function defaultToleranceMs({ objectives }: Pick<Plan, "objectives">): number {
+  const shareMs = Math.floor(Math.min(...objectives.map(({ recoveryTimeMs }) => recoveryTimeMs)) / 5);
+  return Math.min(DEFAULT_TOLERANCE_MAX_MS, Math.max(TOLERANCE_MIN_MS, shareMs));
+}
+
+/** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if it has no standby to fail over to. */
+export function planToleranceMs(plan: Pick<Plan, "strategy" | "objectives">): number | undefined {
+  const { kind, lease, toleranceMs } = plan.strategy;
+  const hasDefault = lease === undefined && kind !== "backup-restore" && kind !== "distributed";
+  return toleranceMs ?? (hasDefault ? defaultToleranceMs(plan) : undefined);
+}
+
+/**
+ * The lease of a tolerance of 5 s. The renewal interval stays well below the silence of 700 ms, which a standby with
+ * release 0.1.0 or an older plan may have.
+ */
+const LONGEST_LEASE = { ticketMs: 1_500, fenceMs: 4_000, renewalMs: 400, retryMs: 200 } as const;
+
+/** Returns the default lease lengthened by `growthMs`, but at most the longest one. */
+export function lengthenedLease(growthMs: number): LeaseTimings {
+  const share = Math.min(
+    1,
+    growthMs / (leaseDurationMs(LONGEST_LEASE) - leaseDurationMs(DEFAULT_LEASE_TIMINGS)),
+  );
+  const grown = (key: keyof typeof LONGEST_LEASE): number =>
+    DEFAULT_LEASE_TIMINGS[key] + Math.floor(share * (LONGEST_LEASE[key] - DEFAULT_LEASE_TIMINGS[key]));
+  return {
+    ...DEFAULT_LEASE_TIMINGS,
+    ticketMs: grown("ticketMs"),
+    fenceMs: grown("fenceMs"),
+    renewalMs: grown("renewalMs"),
+    retryMs: grown("retryMs"),
+  };
+}
 
 /** The shortest silence that indicates a site failure rather than one slow write to the store. */
 const threeRenewalsMs = ({ renewalMs, retryMs }: LeaseTimings): number => renewalMs * 3 + retryMs;
 
 /**
- * The timings for near sites; `planLeaseTimings` also allows for the links. A stall can begin just before a renewal is due, so silence = tolerance + renewal; the default
- * silence is a tolerance of 0.5 s. A tolerance never changes ticket, fence or margin, which bound the time in which bytes pass.
+ * The timings as written, which are the shortest that a plan can have: `planLeaseTimings` also allows for the objectives
+ * and the links. A stall can begin just before a renewal is due, so silence = tolerance + renewal.
  */
 export function leaseTimingsOf({
   lease = DEFAULT_LEASE_TIMINGS,

@@ -1,10 +1,11 @@
-// Derives every timeout that spans a link from the plan's links (docs/adr/0092). Pure.
+// Derives every timeout that spans a link from the plan's links (docs/adr/0092), and the lease from the tolerance too
+// (docs/adr/0093). Pure.
 //
 //   excess  = max(0, longest round trip with jitter − NEAR_ROUND_TRIP_MS)
 //   timeout = its value for near sites + (round trips of the exchange) × excess
 import { type HealthTiming, longestRoundTripMs, type Plan } from "../plan/plan.ts";
 import type { LeaseTimings } from "./epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseDurationMs, leaseTimingsOf } from "./lease-timings.ts";
+import { DEFAULT_LEASE_TIMINGS, leaseDurationMs, leaseTimingsOf, lengthenedLease, planToleranceMs, TOLERANCE_MIN_MS } from "./lease-timings.ts";
 
 /** The fixed timeouts allow for round trips up to this. A site behind a longer link is distant. */
 export const NEAR_ROUND_TRIP_MS = 50;
@@ -76,16 +77,21 @@ const RETRY_ROUND_TRIPS = 1 / 4;
 
 type LeasePlan = Pick<Plan, "links" | "strategy" | "objectives">;
 
-/** An isolated asynchronous primary acknowledges writes until its lease ends, so the lease may take only half of the RPO. */
-function affordableGrowthMs({ strategy, objectives }: LeasePlan): number {
-  if (strategy.acknowledgements !== 0) return Infinity;
-  const rposMs = objectives
-    .filter(({ survive }) => survive === "site" || survive === "region")
-    .map(({ recoveryPointMs }) => recoveryPointMs);
-  return Math.max(0, Math.min(...rposMs) / 2 - leaseDurationMs(DEFAULT_LEASE_TIMINGS));
-}
+const failoverRpoMs = ({ objectives }: LeasePlan): number =>
+  Math.min(
+    ...objectives
+      .filter(({ survive }) => survive === "site" || survive === "region")
+      .map(({ recoveryPointMs }) => recoveryPointMs),
+  );
 
-function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
+/** An isolated asynchronous primary acknowledges writes until its lease ends, so the lease may take only half of the RPO. */
+const affordableGrowthMs = (plan: LeasePlan): number =>
+  plan.strategy.acknowledgements === 0
+    ? Math.max(0, failoverRpoMs(plan) / 2 - leaseDurationMs(DEFAULT_LEASE_TIMINGS))
+    : Infinity;
+
+/** The lease that the links need. */
+function linkLease(plan: LeasePlan, excessMs: number): LeaseTimings {
   const { ticketMs, fenceMs, silenceMs } = LEASE_ROUND_TRIPS;
   const affordableMs = affordableGrowthMs(plan);
   // With a longer lease, `whenBehind` would stop all writes. `linkProblems` reports the shorter one.
@@ -104,15 +110,40 @@ function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
 }
 
 /**
+ * The estimated loss of a failover is the standby's lag plus the lease, so a longer lease leaves less of the RPO objective
+ * for lag. The tolerance may take a tenth of what remains after two leases, and nothing if snapshots need the objective.
+ */
+function toleratedGrowthMs(plan: LeasePlan, toleranceMs: number, lease: LeaseTimings): number {
+  const { acknowledgements, volume } = plan.strategy;
+  const [growthMs, rpoMs] = [toleranceMs - TOLERANCE_MIN_MS, failoverRpoMs(plan)];
+  if (acknowledgements !== 0 && rpoMs === 0) return growthMs;
+  if (volume?.everyMs !== undefined) return 0;
+  return Math.min(growthMs, Math.max(0, rpoMs - 2 * leaseDurationMs(lease)) / 10);
+}
+
+/** Lasts about as long as the silence, so that it adds nothing to the RTO, or longer if the links need it. */
+function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
+  const needed = linkLease(plan, excessMs);
+  const tolerated = lengthenedLease(toleratedGrowthMs(plan, planToleranceMs(plan) ?? TOLERANCE_MIN_MS, needed));
+  return {
+    ...tolerated,
+    ticketMs: Math.max(tolerated.ticketMs, needed.ticketMs),
+    fenceMs: Math.max(tolerated.fenceMs, needed.fenceMs),
+    silenceMs: needed.silenceMs,
+  };
+}
+
+/**
  * The timings with which a plan's agents run. A plan that has `lease` keeps those values. Agents need not agree on any of
  * them, because a site that takes over waits for the lengths in the holder's lease record.
  */
 export function planLeaseTimings(plan: LeasePlan): LeaseTimings {
-  const { strategy } = plan;
   const { excessRoundTripMs } = planDelay(plan);
-  if (excessRoundTripMs === undefined) return leaseTimingsOf(strategy);
-  const { toleranceMs, lease = defaultLease(plan, excessRoundTripMs) } = strategy;
-  const { silenceMs: nearSilenceMs, stuckMs } = leaseTimingsOf(strategy);
+  const toleranceMs = planToleranceMs(plan);
+  const { lease = defaultLease(plan, excessRoundTripMs ?? 0) } = plan.strategy;
+  const nearTimings = leaseTimingsOf({ lease, ...(toleranceMs === undefined ? {} : { toleranceMs }) });
+  if (excessRoundTripMs === undefined) return nearTimings;
+  const { silenceMs: nearSilenceMs, stuckMs } = nearTimings;
   const growthMs = LEASE_ROUND_TRIPS.silenceMs * excessRoundTripMs;
   const timings = {
     ...lease,
@@ -137,18 +168,20 @@ export function healthTimingFor(
   return { ...minimum, timeoutMs: neededMs, intervalMs: Math.max(minimum.intervalMs, neededMs) };
 }
 
-// Chooses the store's election timings. By default the primary's fence closes after 0.6 s without a renewal, and the
+// Chooses the store's election timings. With the shortest tolerance, the primary's fence closes after 0.6 s without a renewal, and the
 // two surviving members sometimes split the vote and need a second election: 7 times in 60 measured partitions.
 
 const ELECTION_MIN_MS = 150;
 /** A longer lease allows a longer election timeout, in the proportion of the default lease: 150 ms of 600 ms - 200 ms. */
 const LEASE_SHARE = 3 / 8;
-/** The limit for that. Its heartbeat is still within the shortest election timeout, which a member with an older plan may have. */
-const ELECTION_RELAXED_MS = 600;
+/** The limit for that: the election timeout of the longest default lease. */
+const ELECTION_RELAXED_MS = 1_350;
+/** A relaxed heartbeat is still within the shortest election timeout, which a member with an older plan may have. */
+const HEARTBEAT_RELAXED_MS = 100;
 /** A pre-vote and a vote take one round trip each. The rest allows for the members' disk writes. */
 const ELECTION_TIMEOUT_ROUND_TRIPS = 5;
 /**
- * Heartbeats per election timeout. A member without a leader waits a random time between one and two election timeouts,
+ * The fewest heartbeats per election timeout. A member without a leader waits a random time between one and two election timeouts,
  * which etcd counts in whole heartbeats. More heartbeats therefore make split votes rarer.
  */
 const HEARTBEATS = 6;
@@ -157,18 +190,19 @@ const HEARTBEATS = 6;
  * Returns the store's timings. A plan's `heartbeat` and `electionTimeout` apply only to an etcd workload, and are
  * ignored here.
  */
-export function storeTimings(plan: Pick<Plan, "links" | "strategy">): {
+export function storeTimings(plan: LeasePlan): {
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
 } {
-  const { fenceMs, silenceMs, renewalMs } = leaseTimingsOf(plan.strategy);
+  const { fenceMs, silenceMs, renewalMs } = planLeaseTimings({ ...plan, links: [] });
   const affordableMs = Math.min(
     ELECTION_RELAXED_MS,
     (Math.min(fenceMs, silenceMs) - renewalMs) * LEASE_SHARE,
   );
+  const neededMs = Math.max(ELECTION_MIN_MS, ELECTION_TIMEOUT_ROUND_TRIPS * longestRoundTripMs(plan));
   const heartbeatMs = Math.ceil(
-    Math.max(ELECTION_MIN_MS, affordableMs, ELECTION_TIMEOUT_ROUND_TRIPS * longestRoundTripMs(plan)) /
-      HEARTBEATS,
+    Math.max(neededMs / HEARTBEATS, Math.min(HEARTBEAT_RELAXED_MS, affordableMs / HEARTBEATS)),
   );
-  return { heartbeatMs, electionTimeoutMs: HEARTBEATS * heartbeatMs };
+  const heartbeatCount = Math.max(HEARTBEATS, Math.floor(affordableMs / heartbeatMs));
+  return { heartbeatMs, electionTimeoutMs: heartbeatCount * heartbeatMs };
 }

@@ -261,7 +261,7 @@ export interface FailoverSettings {
   readonly lease?: LeaseTimings;
   /** The store has a dedicated disk, which allows shorter leases. */
   readonly storeDisk?: "own";
-  /** How long a silent primary is tolerated before a failover begins. If absent, the lease's `silenceMs` applies. */
+  /** How long a silent primary is tolerated before a failover begins. `planToleranceMs` supplies the default. */
   readonly toleranceMs?: number;
   /**
    * A standby that can no longer catch up waits for `outlast reinitialise`. If absent, it is reseeded automatically.

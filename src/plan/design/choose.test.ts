@@ -93,7 +93,7 @@ test("every plan that is written passes a strict check, and states what was aske
       assert.ok(plan.strategy.whenReplicaLost !== "continue" || options.allowUnprotectedWrites);
       assert.deepEqual([variantOf(plan), plan.workload.engine], [chosen.id, requirements.engine]);
       assert.deepEqual(plan.objectives.at(-1), requirements.objective);
-      const allowedMs = requirements.objective.recoveryTimeMs * (chosen.toleranceMs === null ? 1 : 0.75);
+      const allowedMs = requirements.objective.recoveryTimeMs;
       assert.ok((explanation.estimate.rto.dns.worstMs ?? Number.POSITIVE_INFINITY) <= allowedMs);
       const witness = plan.sites.find(({ name }) => name === options.witness);
       assert.ok(witness === undefined || witness.witness === true);
@@ -153,17 +153,12 @@ test("no strategy is said to meet an RPO unless its lag is bounded", async () =>
   assert.equal((await init({ rpo: "15m" })).chosen?.plan.strategy.whenBehind, "block");
 });
 
-test("one more second of tolerance would use up the margin", async () => {
-  const { chosen } = await init({});
-  assert.ok(chosen?.plan.strategy.kind === "transaction-replication");
-  const { plan } = chosen;
-  const worstMs = async (moreMs: number): Promise<number> => {
-    const strategy = { ...chosen.plan.strategy, toleranceMs: (plan.strategy.toleranceMs ?? 0) + moreMs };
-    const { rto } = await strategyOf({ ...plan, strategy } as typeof plan).loadEstimate();
-    return rto.dns.worstMs ?? 0;
-  };
-  assert.ok((await worstMs(0)) <= 22_500 && (await worstMs(1_000)) > 22_500);
-  assert.equal((await init({ rto: "1h" })).chosen?.toleranceMs, 60_000);
+test("the tolerance is the default one, and only a distributed plan has to state it", async () => {
+  for (const [rto, toleranceMs] of [["10s", 2_000], ["30s", 5_000], ["1h", 5_000]] as const) {
+    const { chosen } = await init({ rto });
+    assert.deepEqual([chosen?.toleranceMs, chosen?.plan.strategy.toleranceMs], [toleranceMs, undefined]);
+  }
+  assert.equal((await init({ engine: "etcd", rto: "20s" })).chosen?.plan.workload.electionTimeoutMs, 4_000);
 });
 
 test("each strategy that misses the objectives says why", async () => {

@@ -4,7 +4,6 @@ import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { formatShortDuration } from "../../core/text/quantities.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
 import type { RecoveryEstimate } from "../../strategies/estimate.ts";
-import type { FailureDetection } from "../../strategies/shared/variant.ts";
 import { strategyOf } from "../../strategies/table.ts";
 import { VARIANT_PREFERENCE } from "../../strategies/variants.ts";
 import { analysePlan } from "../analysis/analyse.ts";
@@ -14,11 +13,9 @@ import { toPlan } from "../to-plan.ts";
 import { commentedPlan, withUserDatabasesAndTls } from "./commented-plan.ts";
 import type { Requirements } from "./requirements.ts";
 import { deriveVariant, VARIANT_IDS, type VariantId, variantById } from "./variants.ts";
+import { defaultToleranceMs, planToleranceMs } from "../../core/failover/lease-timings.ts";
 import { healthTimingFor } from "../../core/failover/link-timings.ts";
 
-/** The part of the RTO objective that a tolerance may not use up, because the estimate assumes machines that are not overloaded. */
-export const RTO_MARGIN = 0.25;
-const TOLERANCE_STEP_MS = 1_000;
 const TOO_FEW_STANDBYS =
   "after one failure no synchronous standby is left, so writes either block, which misses the RTO, or have no second copy, which risks the RPO; --allow-unprotected-writes accepts the latter";
 
@@ -48,7 +45,7 @@ export interface VariantVerdict {
 export interface ChosenPlan {
   readonly id: VariantId;
   readonly plan: Plan;
-  /** Null if the plan keeps the default failure detection. */
+  /** Null if an operator decides, or if a distributed engine keeps its own failure detection. */
   readonly toleranceMs: number | null;
   readonly estimate: VariantFigures;
 }
@@ -199,26 +196,25 @@ async function evaluate(
   return { ...usable, verdict: "unknown", reasons: [reason] };
 }
 
-/** Returns the longest tolerance, in whole seconds, whose worst case leaves the margin and that passes a strict check. */
-async function mostTolerant(
-  fastest: ChosenPlan,
-  detection: FailureDetection,
+/** A distributed plan has no default tolerance, so its timings are written, if they are longer and still meet the objectives. */
+async function withDefaultTolerance(
+  chosen: Omit<ChosenPlan, "toleranceMs">,
   requirements: Requirements,
 ): Promise<ChosenPlan> {
-  const allowedMs = requirements.objective.recoveryTimeMs * (1 - RTO_MARGIN);
-  for (let toleranceMs = detection.toleranceMaxMs; toleranceMs > 0; toleranceMs -= TOLERANCE_STEP_MS) {
-    const plan = detection.withTolerance(fastest.plan, toleranceMs);
-    if (plan === null) break;
-    const estimate = await strategyOf(plan).loadEstimate();
-    const figures = figuresOf(estimate, requirements);
-    const worstMs = figures.worstRtoMs ?? Number.POSITIVE_INFINITY;
-    // On slow links, the default is longer than the shortest steps.
-    if (worstMs <= (fastest.estimate.worstRtoMs ?? 0)) break;
-    if (worstMs > allowedMs || missedObjectives(estimate, requirements).length > 0) continue;
-    if ((await strictProblems(plan)).length === 0)
-      return { id: fastest.id, plan, toleranceMs, estimate: figures };
+  const { withTolerance } = variantById(chosen.id);
+  if (withTolerance === undefined) {
+    const isAutomatic = chosen.estimate.decision !== "human";
+    return { ...chosen, toleranceMs: isAutomatic ? (planToleranceMs(chosen.plan) ?? null) : null };
   }
-  return fastest;
+  const toleranceMs = defaultToleranceMs(chosen.plan);
+  const plan = withTolerance(chosen.plan, toleranceMs);
+  const estimate = await strategyOf(plan).loadEstimate();
+  const figures = figuresOf(estimate, requirements);
+  const isUsable =
+    (figures.worstRtoMs ?? 0) > (chosen.estimate.worstRtoMs ?? 0) &&
+    missedObjectives(estimate, requirements).length === 0 &&
+    (await strictProblems(plan)).length === 0;
+  return isUsable ? { id: chosen.id, plan, toleranceMs, estimate: figures } : { ...chosen, toleranceMs: null };
 }
 
 /** Without `requestedId`, the first variant in VARIANT_PREFERENCE that meets the objectives is chosen. */
@@ -230,12 +226,7 @@ export async function choosePlan(requirements: Requirements, requestedId?: Varia
     const { plan, verdict, estimate = null } = evaluated.find((each) => each.id === id) ?? {};
     if (plan === undefined || estimate === null || (verdict !== "meets" && requestedId === undefined))
       continue;
-    const fastest: ChosenPlan = { id, plan, toleranceMs: null, estimate };
-    const { detection } = variantById(id);
-    return {
-      variants,
-      chosen: detection === undefined ? fastest : await mostTolerant(fastest, detection, requirements),
-    };
+    return { variants, chosen: await withDefaultTolerance({ id, plan, estimate }, requirements) };
   }
   return { variants, chosen: null };
 }

@@ -41,7 +41,6 @@ const COMMENTS: Readonly<Record<string, string>> = {
   "strategy.candidates": "promotion order",
   "strategy.trigger": "automatic, or human if an operator starts every failover",
   "strategy.whenReplicaLost": "if the standby fails, continue without it or block writes",
-  "strategy.tolerance": "how long the primary may be silent before a failover",
   "strategy.conflicts": "resolves concurrent writes to one row",
   "strategy.level": "the replicas that a request waits for",
   certificates: "TLS between all sites",

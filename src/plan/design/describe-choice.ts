@@ -10,7 +10,6 @@ import { engineFacts } from "../../engines/table.ts";
 import {
   type ChosenPlan,
   type PlanChoice,
-  RTO_MARGIN,
   type VariantFigures,
   type VariantVerdict,
 } from "./choose.ts";
@@ -76,17 +75,13 @@ function verdictTable(variants: readonly VariantVerdict[]): string[] {
 }
 
 function detectionLine(
-  { id, plan, toleranceMs, estimate }: ChosenPlan,
+  { toleranceMs, estimate }: ChosenPlan,
   { decisionMs }: Requirements,
 ): string {
   if (estimate.decision === "human")
     return `An operator starts every failover, and is assumed to decide within ${formatDurationMs(decisionMs)}.`;
-  const margin = `a margin of ${RTO_MARGIN * 100}% of the RTO objective`;
-  if (toleranceMs === null)
-    return `Failure detection keeps its default, because a longer tolerance would not leave ${margin}.`;
-  const isAtMaximum = toleranceMs === variantById(id).detection?.toleranceMaxMs;
-  const limit = isAtMaximum ? `the most for ${plan.strategy.kind}` : `the most that leaves ${margin}`;
-  return `Failure detection tolerates ${formatDurationMs(toleranceMs)} of silence, ${limit}.`;
+  if (toleranceMs === null) return "Failure detection keeps the engine's default.";
+  return `Failure detection tolerates ${formatDurationMs(toleranceMs)} of silence: a fifth of the RTO objective, between 500ms and 5s.`;
 }
 
 /** What the plan chose and why, without the file's name. */

@@ -4,7 +4,6 @@ import type { EngineKind, Plan } from "../../core/plan/plan.ts";
 import { engineFacts } from "../../engines/table.ts";
 import {
   asDataSite,
-  type FailureDetection,
   NEEDS_TWO_SITES,
   sitesByPreference,
   type StrategyVariant,
@@ -59,10 +58,7 @@ const HEARTBEATS_PER_ELECTION = 10;
 const CHECK_INTERVAL_MAX_MS = 1_000;
 
 /** The balancer's health checks span the tolerance, and so does the election timeout of an engine that has a leader. */
-const DETECTION: FailureDetection = {
-  // A cluster also waits for an election timeout when it starts, and after each split vote.
-  toleranceMaxMs: 10_000,
-  withTolerance(plan, toleranceMs) {
+function withTolerance(plan: Plan, toleranceMs: number): Plan {
     const { timing } = plan.balancer;
     const spreadMs = Math.min(CHECK_INTERVAL_MAX_MS, Math.floor(toleranceMs / timing.fall));
     const intervalMs = Math.max(timing.intervalMs, spreadMs);
@@ -77,8 +73,7 @@ const DETECTION: FailureDetection = {
       workload: { ...plan.workload, ...(electsLeader(plan) ? election : {}) },
       balancer: { ...plan.balancer, timing: { ...timing, intervalMs, timeoutMs, fall } },
     };
-  },
-};
+}
 
 export const DISTRIBUTED_VARIANTS = [
   {
@@ -88,7 +83,7 @@ export const DISTRIBUTED_VARIANTS = [
     matches: (plan) => plan.strategy.kind === KIND && isStrong(plan),
     engineFor: (engine) => (consistencyOf(engine) === "strong" || hasLevels(engine) ? engine : "etcd"),
     layOut: layOutStrong,
-    detection: DETECTION,
+    withTolerance,
   },
   {
     id: "distributed-eventual",
@@ -97,6 +92,6 @@ export const DISTRIBUTED_VARIANTS = [
     matches: (plan) => plan.strategy.kind === KIND && !isStrong(plan),
     engineFor: (engine) => (consistencyOf(engine) === "eventual" ? engine : "postgresql-pair"),
     layOut: layOutEventual,
-    detection: DETECTION,
+    withTolerance,
   },
 ] as const satisfies readonly StrategyVariant[];

@@ -3,7 +3,7 @@
 //    fault ─► detect ─► check the data loss ─► promote ─┐
 //    fault ─► the old primary's lease expires ──────────┴─► first commit ─► route
 import { longestLinkMs, type Plan, siteOf, type FailoverStrategy } from "../../core/plan/plan.ts";
-import { leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { leaseWaitMs, planToleranceMs, TOLERANCE_MIN_MS } from "../../core/failover/lease-timings.ts";
 import { availableVoterCount, enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import type { EngineFacts, PredictedFault, RecoveryPredictor } from "../contract.ts";
 import type { PredictedTerm, PredictionCase } from "../estimate.ts";
@@ -151,13 +151,16 @@ export function predictFailover(
     STORE_ROUND_TRIPS * Math.max(0, longestLinkMs(plan) - MEASURED_LINK_MS) +
     (DISTANT_ROUND_TRIPS + (strategy.acknowledgements > 0 ? FOLLOW_ROUND_TRIPS : 0)) * excessRoundTripMs;
   const detectReason = `the primary has not renewed its lease for ${lease.silenceMs} ms`;
+  // The election runs during the part of the silence that the tolerance has added.
+  const shortest = planLeaseTimings({ ...plan, strategy: { ...strategy, toleranceMs: TOLERANCE_MIN_MS } });
+  const addedSilenceMs = planToleranceMs(plan) === undefined ? 0 : lease.silenceMs - shortest.silenceMs;
   const promotion = [
     ...(isAutomatic ? [term("detect", lease.silenceMs - elapsedMs, detectReason)] : []),
     ...(isAutomatic && leadsStore(plan)
       ? [
           term(
             "wait",
-            2 * storeTimings(plan).electionTimeoutMs,
+            Math.max(0, 2 * storeTimings(plan).electionTimeoutMs - addedSilenceMs),
             "the store's leader has failed with the primary, and another is elected",
           ),
         ]

@@ -15,12 +15,12 @@ import {
   leaseTimingsOf,
   leaseTimingProblems,
   TOLERANCE_MAX_MS,
+  TOLERANCE_MIN_MS,
 } from "../../core/failover/lease-timings.ts";
 import { unroutedPromotableSites } from "../../network/balancer/routing/policy.ts";
 import type { RuleInputs, EarliestRecovery } from "../contract.ts";
 import { electionKeyRules, engineRules, userDatabaseRules } from "./engine-rules.ts";
 
-const TOLERANCE_MIN_MS = 500;
 /** The least time in which an operator can be paged, investigate and decide. */
 const OPERATOR_RESPONSE_MS = 60_000;
 const SHORT_SILENCE_MS = 2_000;

@@ -1,10 +1,8 @@
 // Defines a variant: one mode of a strategy, with the engine, sites and settings that it uses in place of another plan's.
 import type { BackupSpec } from "../../core/backup.ts";
-import { TOLERANCE_MAX_MS } from "../../core/failover/lease-timings.ts";
 import {
   type EngineKind,
   type FailoverSettings,
-  type FailoverStrategy,
   hasSingleVoter,
   isPromotable,
   type Objective,
@@ -32,14 +30,8 @@ export interface StrategyVariant<Id extends string = string> {
   engineFor(engine: EngineKind): EngineKind;
   /** `base` already has the engine from `engineFor`. A string says why the sites do not allow the variant. */
   layOut(base: Plan): VariantLayout | string;
-  /** How failures are detected. Absent if an operator always decides. */
-  readonly detection?: FailureDetection;
-}
-
-export interface FailureDetection {
-  readonly toleranceMaxMs: number;
-  /** Returns the plan that waits `toleranceMs` before it treats a silent site as failed, or null if it has no such setting. */
-  withTolerance(plan: Plan, toleranceMs: number): Plan | null;
+  /** Returns the plan that waits `toleranceMs` for a silent site. Absent if the lease does, which follows the objectives by itself. */
+  readonly withTolerance?: (plan: Plan, toleranceMs: number) => Plan;
 }
 
 /** The engine that stands in for one without a primary and standbys. */
@@ -98,12 +90,3 @@ export function failoverSettings(
     ...(toleranceMs === undefined ? {} : { toleranceMs }),
   };
 }
-
-/** `spec.strategy.tolerance`. It has no effect if an operator starts every failover. */
-export const LEASE_DETECTION: FailureDetection = {
-  toleranceMaxMs: TOLERANCE_MAX_MS,
-  withTolerance: (plan, toleranceMs) =>
-    plan.strategy.trigger === "automatic"
-      ? { ...plan, strategy: { ...(plan.strategy as FailoverStrategy), toleranceMs } }
-      : null,
-};

@@ -4,7 +4,6 @@ import {
   asDataSite,
   failoverSettings,
   hasPrimary,
-  LEASE_DETECTION,
   NEEDS_TWO_SITES,
   REFERENCE_PRIMARY_ENGINE,
   type StrategyVariant,
@@ -57,7 +56,6 @@ export const TRANSACTION_VARIANTS = [
     matches: ({ strategy }) => strategy.kind === KIND && strategy.acknowledgements > 0,
     engineFor,
     layOut: (base) => layOut(base, true),
-    detection: LEASE_DETECTION,
   },
   {
     id: "transaction-asynchronous",
@@ -66,6 +64,5 @@ export const TRANSACTION_VARIANTS = [
     matches: ({ strategy }) => strategy.kind === KIND && strategy.acknowledgements === 0,
     engineFor,
     layOut: (base) => layOut(base, false),
-    detection: LEASE_DETECTION,
   },
 ] as const satisfies readonly StrategyVariant[];

@@ -4,7 +4,6 @@ import { engineFacts } from "../../engines/table.ts";
 import {
   failoverSettings,
   hasPrimary,
-  LEASE_DETECTION,
   NEEDS_TWO_SITES,
   pairWithWitness,
   REFERENCE_PRIMARY_ENGINE,
@@ -52,7 +51,6 @@ export const VOLUME_VARIANTS = [
     matches: ({ strategy }) => strategy.kind === KIND && strategy.volume.everyMs === undefined,
     engineFor,
     layOut: (base) => layOut(base, { bytes: volumeBytes(base, 2, 512 * MIB) }),
-    detection: LEASE_DETECTION,
   },
   {
     id: "volume-asynchronous",
@@ -62,6 +60,5 @@ export const VOLUME_VARIANTS = [
     engineFor,
     layOut: (base) =>
       layOut(base, { bytes: volumeBytes(base, 3, 1024 * MIB), everyMs: snapshotIntervalMs(base) }),
-    detection: LEASE_DETECTION,
   },
 ] as const satisfies readonly StrategyVariant[];

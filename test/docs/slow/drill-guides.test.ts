@@ -23,13 +23,16 @@ import {
   POSTGRESQL_PASSWORD as PGPASSWORD,
   startPostgresqlServer,
 } from "../../engines/targets/servers/postgresql-server.ts";
+import { withRelaxedRto } from "../../support/shortest-tolerance.ts";
+import { defaultToleranceMs } from "../../../src/core/failover/lease-timings.ts";
+import { loadPlan } from "../../../src/plan/load.ts";
 
 const SHORT_DRILL = "--before 1 --hold 5 --after 2";
 
 /** Appends options, and accepts exit code 5 (inconclusive), which a busy machine causes. */
 const shortened = (command: string, options: string) => `${command} ${options} || [ $? = 5 ]`;
 
-/** A directory like a clone. Its plans have a generous RTO objective, because speed is measured in bench/. */
+/** A directory like a clone. Its plans keep their default timings, but have a generous RTO objective. */
 async function workDirectory(t: TestContext): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "outlast-manual-"));
   t.after(() => removeTree(directory));
@@ -38,7 +41,7 @@ async function workDirectory(t: TestContext): Promise<string> {
   for (const plan of globSync("examples/*.yaml"))
     await writeFile(
       join(directory, plan),
-      (await readFile(plan, "utf8")).replaceAll(/\brto: \w+/g, "rto: 5m"),
+      withRelaxedRto(await readFile(plan, "utf8"), defaultToleranceMs(await loadPlan(plan))),
     );
   return directory;
 }

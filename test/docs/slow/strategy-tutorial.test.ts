@@ -40,7 +40,7 @@ test("tutorials/choose-a-strategy.md", async (t) => {
   assert.match(written.output, /^backup-restore: recovery can take /m);
   assert.match(
     await read("plan.yaml"),
-    /kind: transaction-replication\n +mode: asynchronous.*tolerance: \d+s/s,
+    /kind: transaction-replication\n +mode: asynchronous.*whenBehind: block/s,
   );
 
   assert.match((await follow("Check the plan")).output, /^note .*drill/m);

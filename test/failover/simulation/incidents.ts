@@ -1,7 +1,7 @@
 // Incidents that fix a run's plan, faults and commands. The seed still chooses all timing. Any change to the agent changes what a
 // random seed does, whereas an incident keeps leading to the same corner of the protocol.
 import type { Stage } from "./nemesis.ts";
-import type { Setup } from "./scenario.ts";
+import { type Setup, SHORTEST } from "./scenario.ts";
 import { APPLY_INCIDENTS } from "./apply-incidents.ts";
 import { STORE_INCIDENTS } from "./store-incidents.ts";
 
@@ -12,8 +12,9 @@ export interface Incident extends Setup {
   play(stage: Stage): Promise<void>;
 }
 
-const BLOCKING = { mode: "synchronous", acknowledgements: 1, whenReplicaLost: "block", trigger: "automatic" };
-const MANUAL = { mode: "asynchronous", trigger: "human" };
+const DEFAULTS = { mode: "synchronous", acknowledgements: 1 };
+const BLOCKING = { ...DEFAULTS, ...SHORTEST, whenReplicaLost: "block", trigger: "automatic" };
+const MANUAL = { ...SHORTEST, mode: "asynchronous", trigger: "human" };
 const THREE_SITES = { layout: "three sites", distance: "near", strategy: BLOCKING, seedCount: 1 } as const;
 const WITNESS = { ...THREE_SITES, layout: "two sites and a witness" } as const;
 
@@ -36,7 +37,50 @@ async function expectPrimary(
     violate("wrong primary", `epoch ${number} is ${phase} at ${primary}, not ${1 + changeCount} at ${site}`);
 }
 
+/** Pauses the primary's machine and its network. A fence that stays open resets no connection. */
+async function rideOutPauses(stage: Stage): Promise<void> {
+  const { cluster, fail, sleep, violate } = stage;
+  for (const name of ["frozen machine", "isolation"] as const)
+    for (const lengthMs of [1_000, 3_000]) {
+      const heal = fail(name, "paris");
+      void sleep(lengthMs).then(heal);
+      for (let waitedMs = 0; waitedMs < lengthMs + 3_000; waitedMs += 50) {
+        await sleep(50);
+        if (cluster.sites[0]?.fence.openEpoch() !== 1) violate("fence closed", `by ${name} of ${lengthMs} ms`);
+      }
+    }
+  await expectPrimary(stage, "paris", 0);
+}
+
 export const INCIDENTS = {
+  "pauses-on-defaults": { ...THREE_SITES, strategy: DEFAULTS, seedCount: 3, play: rideOutPauses },
+  /** The site may lead the store, whose election must end before the fence closes. */
+  "lost-standbys-on-defaults": {
+    ...THREE_SITES,
+    strategy: DEFAULTS,
+    seedCount: 2,
+    async play({ cluster, fail, sleep, violate }) {
+      for (const site of ["frankfurt", "london"]) {
+        const powerOn = fail("power loss", site);
+        for (let waitedMs = 0; waitedMs < 8_000; waitedMs += 50) {
+          await sleep(50);
+          if (cluster.sites[0]?.fence.openEpoch() !== 1) violate("fence closed", `by the loss of ${site}`);
+        }
+        powerOn();
+        await sleep(20_000);
+      }
+    },
+  },
+  /** A certain failure waits for neither the tolerance nor the lease. */
+  "crash-on-defaults": {
+    ...THREE_SITES,
+    strategy: DEFAULTS,
+    async play({ cluster, fail, sleep, violate }) {
+      fail("killed database", "paris");
+      await sleep(2_000);
+      if (!cluster.sites.some(({ fence }) => fence.openEpoch() === 2)) violate("slow failover", "no fence is open");
+    },
+  },
   "damaged-primary": {
     ...THREE_SITES,
     async play(stage) {

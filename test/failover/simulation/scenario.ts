@@ -37,6 +37,8 @@ export interface Scenario extends Omit<Setup, "strategy"> {
 
 const SITE_NAMES = ["paris", "frankfurt", "london", "madrid", "oslo"];
 export const RPO_MS = 3_000;
+/** Without it, the tolerance is 5 s. */
+export const SHORTEST = { tolerance: "500ms" } as const;
 
 function chooseStrategy(random: Random, layout: Scenario["layout"]): Record<string, unknown> {
   const hasSpareStandby = layout === "three sites" || layout === "five sites";
@@ -54,7 +56,7 @@ function chooseStrategy(random: Random, layout: Scenario["layout"]): Record<stri
   return {
     ...replication,
     trigger: layout === "two sites" || random.below(10) === 0 ? "human" : "automatic",
-    ...random.pick([{}, {}, {}, {}, { tolerance: "2s" }]),
+    ...random.pick([SHORTEST, SHORTEST, {}, {}, { tolerance: "2s" }]),
   };
 }
 

@@ -16,6 +16,7 @@ import {
   runCommand,
   runCommandOk,
 } from "../../../src/platform/runtime/process.ts";
+import { withShortestTolerance } from "../shortest-tolerance.ts";
 import { until } from "../until.ts";
 import {
   RIG_FAMILY,
@@ -106,7 +107,8 @@ export async function startRigAgents(directory: string, options: RigAgentsOption
   const plan = join(directory, "plan.yaml");
   const rigSites = new Map<RigSiteName, RigSite>();
   await buildRigNetwork();
-  const example = change(await loadPlan(`examples/${named}.yaml`));
+  const changed = change(await loadPlan(`examples/${named}.yaml`));
+  const example = options.isEarlierRelease === true ? changed : withShortestTolerance(changed);
   const { strategy } = example;
   const synchronous = strategy.kind !== "distributed" && strategy.acknowledgements > 0;
   const others = dataSites(example).length - 1;

@@ -7,6 +7,7 @@ import type { ConsistencyLevel } from "../../../src/core/plan/consistency-level.
 import type { DrillResult, DrillResultList } from "../../../src/core/results/drill-result.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
 import { type Edits, editedExample } from "../../plan/analysis/plans.ts";
+import { withRelaxedRto } from "../../support/shortest-tolerance.ts";
 
 interface ExampleDrillOptions {
   readonly site: string;
@@ -35,8 +36,7 @@ export async function runExampleDrill(
     const plan = join(evidence, "plan.yaml");
     const text =
       edits === undefined ? readFileSync(`examples/${example}.yaml`, "utf8") : editedExample(example, edits);
-    // Relax the RTO objective: this machine may be slow, and speed is measured in bench/.
-    const patient = text.replace(/\brto: \w+/g, "rto: 5m");
+    const patient = withRelaxedRto(text);
     writeFileSync(plan, level === undefined ? patient : patient.replace(/level: \w+ }/, `level: ${level} }`));
     const commonArguments = ["-f", plan, "--evidence", join(evidence, "drills")];
     const argv = outlastCommand("drill", "run", scenario, ...commonArguments, ...load);

@@ -1,4 +1,5 @@
 // Watches an agent's role and calls the plan's hook when it changes. It only reads the agent's status, so no failover waits for it.
+import { planToleranceMs } from "../../../core/failover/lease-timings.ts";
 import { warning } from "../../../core/problem.ts";
 import { reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Plan, RoleChangeHook } from "../../../core/plan/plan.ts";
@@ -32,7 +33,7 @@ export function startRoleChangeHook({
   const stop = new AbortController();
   const run = hook.kind === "command" ? commandHook(hook, log) : webhook(hook, clock);
   const queue = startHookQueue(run, agent.problems, log);
-  const graceMs = Math.max(GRACE_MIN_MS, plan.strategy.toleranceMs ?? 0);
+  const graceMs = Math.max(GRACE_MIN_MS, planToleranceMs(plan) ?? 0);
   const watching = (async () => {
     let tracked = INITIAL_ROLE;
     while (!stop.signal.aborted) {

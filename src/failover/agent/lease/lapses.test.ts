@@ -29,9 +29,9 @@ test("each lapse is counted once and logged with its duration and its effect on 
   lapses.check(1_300);
   lapses.check(1_600);
   assert.equal(lapses.count(), 2, "counted while it lasts");
-  assert.equal(lapses.isLapsed(), true);
+  assert.equal(lapses.isOverdue(0, Infinity), true);
   lapses.recordConfirmation(1, 7_000);
-  assert.equal(lapses.isLapsed(), false);
+  assert.equal(lapses.isOverdue(0, Infinity), false);
   lapses.recordEnd(8_000);
   assert.deepEqual([lapses.count(), warnings.length], [3, 3]);
   assert.deepEqual(events, [
@@ -39,4 +39,10 @@ test("each lapse is counted once and logged with its duration and its effect on 
     { event: "lease-lapsed", epoch: 1, forMs: 5_750, renewed: true, connections: "reset" },
     { event: "lease-lapsed", epoch: 1, forMs: 400, renewed: false, connections: "reset" },
   ]);
+});
+
+test("a renewal can be overdue before the lease has lapsed", () => {
+  const lapses = trackLeaseLapses({ fenceMs: 4_000, holdMs: 5_750 }, { warning() {}, emit() {} });
+  lapses.recordConfirmation(1, 0);
+  assert.deepEqual([lapses.isOverdue(1_200, 1_200), lapses.isOverdue(1_201, 1_200)], [false, true]);
 });

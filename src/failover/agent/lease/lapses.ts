@@ -9,8 +9,8 @@ export interface LeaseLapses {
   recordEnd(nowMs: number): void;
   /** Reports an ongoing lapse. */
   check(nowMs: number): void;
-  /** Whether a lapse was ongoing at the last check. */
-  isLapsed(): boolean;
+  /** Whether the last confirmation is older than `ageMs`, or a lapse was ongoing at the last check. */
+  isOverdue(nowMs: number, ageMs: number): boolean;
   /** The number of lapses since the agent started, including an ongoing one. */
   count(): number;
 }
@@ -55,7 +55,7 @@ export function trackLeaseLapses(
       lastConfirmation = null;
     },
     check,
-    isLapsed: () => lastConfirmation?.isLapsed === true,
+    isOverdue: (nowMs, ageMs) => lastConfirmation !== null && (lastConfirmation.isLapsed || nowMs - lastConfirmation.atMs > ageMs),
     count: () => count,
   };
 }

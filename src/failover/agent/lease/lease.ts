@@ -3,6 +3,7 @@
 import { hasUserDatabases, type Plan, READERS_LAG_MAX_MS } from "../../../core/plan/plan.ts";
 import type { OutlastError } from "../../../core/outcome.ts";
 import { fenceHoldMs, leaseDurationMs, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { renewalPeriodMs } from "../../../core/failover/link-timings.ts";
 import { binlogResetProblem } from "../../../engines/shared/binlog-reset.ts";
 import { THROTTLING_LOG_SAMPLES_MAX, LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -89,6 +90,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     signal,
   });
   const lapseCount = trackLeaseLapses({ fenceMs: timings.fenceMs, holdMs: fenceHoldMs(timings) }, log);
+  const isRenewalOverdue = () => lapseCount.isOverdue(clock.nowMs(), 3 * renewalPeriodMs(timings));
   let stalls = NO_STALLS;
   async function watchLapses(): Promise<void> {
     while (!signal.aborted) {
@@ -102,7 +104,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
   const synchronousSet = startSynchronousSet({
     ...options,
     author: authors.quorum,
-    isLapsed: lapseCount.isLapsed,
+    isRenewalOverdue,
   });
   // The store cannot record what is acknowledged on grants, so the loss of a later failover needs a limit that is known beforehand.
   const grantedLossMs = plan.hasStandbys ? rpoObjectiveMs : null;

@@ -41,8 +41,8 @@ export interface SynchronousSetOptions extends PrimaryRecordsOptions {
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
   readonly discardsUnappliedLog?: boolean;
-  /** During a lapse of the lease, standbys make no progress through no fault of their own. */
-  readonly isLapsed: () => boolean;
+  /** While the primary is stalled or cut off, standbys make no progress through no fault of their own. */
+  readonly isRenewalOverdue: () => boolean;
   readonly problems: Pick<ProblemBoard, "report">;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -192,7 +192,7 @@ export function startSynchronousSet(options: SynchronousSetOptions): Synchronous
   function trackStandbys(replication: ReplicationView, nowMs: number): void {
     const { progress, backlogs, reconnectDeadlines } = tracked;
     tracked.progress = trackStandbyProgress(
-      options.isLapsed() ? {} : progress,
+      options.isRenewalOverdue() ? {} : progress,
       replication,
       plan.candidates,
       nowMs,

@@ -1,4 +1,5 @@
 // Decides how much less often a standby is polled if the plan has a long tolerance (docs/adr/0086). Pure.
+import { planToleranceMs } from "../../../core/failover/lease-timings.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import { type Plan, READERS_LAG_MAX_MS } from "../../../core/plan/plan.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
@@ -14,13 +15,13 @@ const POLLS_PER_READERS_LAG = 10;
 /** An asynchronous standby skips none, because the age of its position would add to the estimated data loss. */
 export function standbySkippedPolls(
   acknowledgements: number,
-  { strategy, balancer }: Pick<Plan, "strategy" | "balancer">,
+  plan: Pick<Plan, "strategy" | "objectives" | "balancer">,
 ): number {
   if (acknowledgements === 0) return 0;
   const intervalMs = Math.min(
     STANDBY_POLL_MAX_MS,
-    (strategy.toleranceMs ?? 0) / POLLS_PER_TOLERANCE,
-    (balancer.readers?.maximumLagMs ?? READERS_LAG_MAX_MS) / POLLS_PER_READERS_LAG,
+    (planToleranceMs(plan) ?? 0) / POLLS_PER_TOLERANCE,
+    (plan.balancer.readers?.maximumLagMs ?? READERS_LAG_MAX_MS) / POLLS_PER_READERS_LAG,
   );
   return Math.max(0, Math.floor(intervalMs / IDLE_POLL_MS) - 1);
 }
