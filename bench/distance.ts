@@ -15,6 +15,7 @@ import { type DistanceRun, oneDistanceRun } from "./distance/one-run.ts";
 import { FACTOR_MAX, isAccurate } from "./predictions/accuracy.ts";
 import { withLinks } from "./recovery/distances.ts";
 import { type Bar, noneBar, ratioBar, report, reported } from "./report.ts";
+import { withShortestTolerance } from "../test/support/shortest-tolerance.ts";
 
 const BASELINE_LINKS = "10/10/14";
 const LATENCY_FACTOR_MAX = 1.2;
@@ -29,7 +30,7 @@ const { values } = parseArgs({
 const signal = interruptSignal();
 
 async function planOf(example: string, links: string): Promise<Plan> {
-  const plan = withLinks(await loadPlan(`examples/${example}.yaml`), links);
+  const plan = withShortestTolerance(withLinks(await loadPlan(`examples/${example}.yaml`), links));
   const objectives = plan.objectives.map((objective) => ({
     ...objective,
     recoveryTimeMs: 30_000,

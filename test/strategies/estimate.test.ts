@@ -63,7 +63,7 @@ test("a failover that an operator starts has no detection time, and waits for th
     rto.dns.terms.slice(0, 2).map(({ name, ms }) => [name, ms]),
     [
       ["promote", 170],
-      ["fence", 1_050 - 170],
+      ["fence", 5_550 - 170],
     ],
   );
 });

@@ -11,6 +11,7 @@ import { slowLink } from "../../src/verify/sites/lab/faults/degrade.ts";
 import { loseSite } from "../../src/verify/sites/lab/faults/lose-site.ts";
 import { powerLossAll } from "../../src/verify/sites/lab/faults/power-loss.ts";
 import { killMember } from "../../src/verify/sites/lab/faults/processes.ts";
+import { withShortestTolerance } from "../support/shortest-tolerance.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 const VIRTUAL_IP: PredictedClients = { path: "virtual-ip", timeoutMs: 0, regions: "surviving" };
@@ -32,7 +33,7 @@ const withStrategy = (plan: Plan, settings: object): Plan => ({
 });
 
 const etcd = await loadPlan("examples/etcd.yaml");
-const replicated = await loadPlan("examples/postgresql-synchronous.yaml");
+const replicated = withShortestTolerance(await loadPlan("examples/postgresql-synchronous.yaml"));
 const request = 2 * 16;
 const reconnect = 200 + request;
 const detection = 125 + 250 + 200;

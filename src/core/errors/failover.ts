@@ -97,7 +97,7 @@ export const FAILOVER_ERRORS = {
     meaning:
       "In the last 24 hours, the primary's lease was renewed so late that a needless failover nearly began.",
     remedy:
-      "Raise spec.strategy.tolerance to the suggested value, or find what delays the network or the consensus store's disk.",
+      "Raise the setting that the warning names, or find what delays the network or the consensus store's disk.",
   },
   LINK_TOO_LONG: {
     exitCodes: [],

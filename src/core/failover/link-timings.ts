@@ -114,10 +114,10 @@ function linkLease(plan: LeasePlan, excessMs: number): LeaseTimings {
  * for lag. The tolerance may take a tenth of what remains after two leases, and nothing if snapshots need the objective.
  */
 function toleratedGrowthMs(plan: LeasePlan, toleranceMs: number, lease: LeaseTimings): number {
-  const { acknowledgements, volume } = plan.strategy;
+  const { strategy } = plan;
   const [growthMs, rpoMs] = [toleranceMs - TOLERANCE_MIN_MS, failoverRpoMs(plan)];
-  if (acknowledgements !== 0 && rpoMs === 0) return growthMs;
-  if (volume?.everyMs !== undefined) return 0;
+  if (strategy.acknowledgements !== 0 && rpoMs === 0) return growthMs;
+  if ("volume" in strategy && strategy.volume.everyMs !== undefined) return 0;
   return Math.min(growthMs, Math.max(0, rpoMs - 2 * leaseDurationMs(lease)) / 10);
 }
 
@@ -127,7 +127,7 @@ function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
   const tolerated = lengthenedLease(toleratedGrowthMs(plan, planToleranceMs(plan) ?? TOLERANCE_MIN_MS, needed));
   return {
     ...tolerated,
-    ticketMs: Math.max(tolerated.ticketMs, needed.ticketMs),
+    ticketMs: tolerated.ticketMs + needed.ticketMs - DEFAULT_LEASE_TIMINGS.ticketMs,
     fenceMs: Math.max(tolerated.fenceMs, needed.fenceMs),
     silenceMs: needed.silenceMs,
   };

@@ -125,8 +125,8 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "writes continue",
   ),
   "spec.strategy.tolerance": keyDescription(
-    "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. Raise it to ride out short network interruptions. Cannot be combined with `lease.silence`. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`.",
-    "`500ms`",
+    "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies; the two cannot be combined. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`.",
+    "a fifth of the strictest `rto`, from `500ms` to `5s`",
   ),
   "spec.strategy.readOnlyWithoutQuorum": keyDescription(
     "Keeps the standbys' read-only port open while there is no quorum or no primary, until their data may be this old. At most `24h`. PostgreSQL only.",
@@ -137,7 +137,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "`automatic` for PostgreSQL, otherwise `manual`",
   ),
   "spec.strategy.lease": keyDescription(
-    "The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.",
+    "The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the tolerance and the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.",
   ),
   "spec.strategy.lease.ticket": keyDescription(
     "The time within which a lease renewal must be confirmed. At least `300ms`, or `200ms` with `storeDisk: own`.",

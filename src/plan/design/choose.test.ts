@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { parse } from "yaml";
-import { strategyOf } from "../../strategies/table.ts";
 import { passesCheck } from "../analysis/analyse.ts";
 import { parsePlan } from "../parse.ts";
 import { withBackups } from "./commented-plan.ts";

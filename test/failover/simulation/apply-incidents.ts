@@ -143,6 +143,15 @@ export const APPLY_INCIDENTS = {
       await applySmoothly(stage, stage.cluster.scenario.planText, 200);
     },
   },
+  "tolerance-applied-smoothly": {
+    ...THREE_SITES,
+    strategy: { ...SYNCHRONOUS, tolerance: "500ms" },
+    seedCount: 2,
+    async play(stage) {
+      await applySmoothly(stage, edited(stage, (spec) => void delete spec.strategy["tolerance"]), 200);
+      await applySmoothly(stage, stage.cluster.scenario.planText, 200);
+    },
+  },
   "plan-applied-without-a-site": {
     ...THREE_SITES,
     layout: "two sites and a witness",

@@ -9,10 +9,11 @@ import { parsePlan } from "../../../src/plan/parse.ts";
 import { predictCurrentRto } from "../../../src/strategies/transaction-replication/current-rto.ts";
 import { transactionReplication } from "../../../src/strategies/transaction-replication/strategy.ts";
 import { silentResponse, siteResponse } from "../../failover/status/example-responses.ts";
+import { withShortestTolerance } from "../../support/shortest-tolerance.ts";
 
 const parsed = parsePlan(readFileSync("examples/postgresql-synchronous.yaml", "utf8"), "plan.yaml");
 assert.ok("plan" in parsed);
-const example = parsed.plan as Plan<TransactionReplication>;
+const example = withShortestTolerance(parsed.plan) as Plan<TransactionReplication>;
 
 function predict(
   replayMs: Record<string, number | null>,
