@@ -1,15 +1,18 @@
 // Runs a drill of an example with this clone or an earlier release, and measures what it costs. The costs
 // are those of the whole machine, which must be otherwise idle.
 import { readFileSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
+import { mkdtemp, mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DrillResultList, DrillStatus } from "../../src/core/results/drill-result.ts";
+import { formatPlan } from "../../src/plan/format.ts";
+import { loadPlan } from "../../src/plan/load.ts";
 import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../src/platform/runtime/process.ts";
 import { commandOfBuild, earlierRelease } from "../../test/released/earlier-release.ts";
 import { progress } from "../../test/support/provisioning.ts";
+import { withShortestTolerance } from "../../test/support/shortest-tolerance.ts";
 import { machineCpuMs } from "../machine/busy.ts";
 
 export interface ExampleDrill {
@@ -75,8 +78,12 @@ export interface AlternatingDrills {
 /** Runs the release and this clone in turn, so that a change in the machine's speed affects both. */
 export async function alternateDrills({ release, runs, example, options, describe }: AlternatingDrills) {
   const built = await earlierRelease(release);
+  // The release's default tolerance is the shortest.
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-plan-"));
+  const plan = join(directory.path, "plan.yaml");
+  await writeFile(plan, formatPlan(withShortestTolerance(await loadPlan(`examples/${example}.yaml`))));
   async function drill(build: string | null): Promise<ExampleDrill> {
-    const run = await runExampleDrill(build, example, options);
+    const run = await runExampleDrill(build, example, options, build === null ? { plan } : {});
     progress(`${build === null ? "now" : release}: ${describe(run)}`);
     return run;
   }

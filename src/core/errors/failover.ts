@@ -95,7 +95,7 @@ export const FAILOVER_ERRORS = {
   STALLS_NEAR_TOLERANCE: {
     exitCodes: [],
     meaning:
-      "In the last 24 hours, the primary's lease was renewed so late that a needless failover nearly began.",
+      "In the last 24 hours, the primary's lease was renewed so late that a needless failover nearly began, or so slowly that its fence nearly closed.",
     remedy:
       "Raise the setting that the warning names, or find what delays the network or the consensus store's disk.",
   },
