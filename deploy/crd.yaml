@@ -451,7 +451,7 @@ spec:
                         - block
                     tolerance:
                       type: string
-                      description: "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. Raise it to ride out short network interruptions. Cannot be combined with `lease.silence`. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`. Default: `500ms`."
+                      description: "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies; the two cannot be combined. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`. Default: a fifth of the strictest `rto`, from `500ms` to `5s`."
                       pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                       allOf:
                         - pattern: ^(?:.*[1-9])
@@ -471,7 +471,7 @@ spec:
                         - manual
                     lease:
                       type: object
-                      description: The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.
+                      description: The timings of the primary's lease. A new primary waits `ticket` + `fence` + `margin` after the last renewal, by which time the old one is fenced. Most plans should set `tolerance` instead. Without `lease`, the timings follow the tolerance and the longest link; with it, the defaults below apply at any distance, and `check` refuses values that are too short for the links.
                       properties:
                         ticket:
                           type: string

@@ -40,7 +40,12 @@ test("with the shortest tolerance, the examples with near sites have the fixed t
 
 test("at every supported distance, the derived timings are valid and outlast a renewal through a distant leader", () => {
   for (let ms = 1; ms <= ROUND_TRIP_MAX_MS; ms += 13)
-    for (const edits of [{}, asynchronous("2s"), asynchronous("10s"), ...["500ms", "1s", "2s", "20s"].map((each) => ({ "strategy.tolerance": each }))]) {
+    for (const edits of [
+      {},
+      asynchronous("2s"),
+      asynchronous("10s"),
+      ...["500ms", "1s", "2s", "20s"].map((each) => ({ "strategy.tolerance": each })),
+    ]) {
       const plan = planWithLinks([10, ms, ms], edits);
       const timings = planLeaseTimings(plan);
       assert.deepEqual([...leaseTimingProblems(timings, false), ...linkProblems(plan)], [], `${ms} ms`);
@@ -53,7 +58,8 @@ test("at every supported distance, the derived timings are valid and outlast a r
 });
 
 test("an asynchronous plan's lease grows beyond the minimum only within half of the RPO", () => {
-  const leaseMs = (rpo: string) => leaseDurationMs(planLeaseTimings(planWithLinks(FAR, asynchronous(rpo, { tolerance: "500ms" }))));
+  const leaseMs = (rpo: string) =>
+    leaseDurationMs(planLeaseTimings(planWithLinks(FAR, asynchronous(rpo, { tolerance: "500ms" }))));
   assert.deepEqual(["2s", "5s", "1m"].map(leaseMs), [2_150, 2_500, 4_220]);
 });
 
@@ -64,13 +70,21 @@ const nearTimings = (edits: Readonly<Record<string, unknown>>) => {
 };
 
 test("the default tolerance is a fifth of the RTO objective, and the lease follows any tolerance up to 5 s", () => {
-  for (const [rto, toleranceMs] of [["2s", 500], ["5s", 1_000], ["25s", 5_000], ["1h", 5_000]] as const) {
+  for (const [rto, toleranceMs] of [
+    ["2s", 500],
+    ["5s", 1_000],
+    ["25s", 5_000],
+    ["1h", 5_000],
+  ] as const) {
     const timings = nearTimings({ "objectives.0.rto": rto });
     assert.equal(timings.toleranceMs, toleranceMs);
     assert.ok(Math.abs(timings.leaseMs - toleranceMs - 500) <= 1, rto);
   }
   assert.deepEqual(nearTimings({ "strategy.tolerance": "20s" }), { leaseMs: 5_500, toleranceMs: 20_000 });
-  assert.deepEqual(nearTimings({ "strategy.lease": { margin: "60ms" } }), { leaseMs: 1_000, toleranceMs: 500 });
+  assert.deepEqual(nearTimings({ "strategy.lease": { margin: "60ms" } }), {
+    leaseMs: 1_000,
+    toleranceMs: 500,
+  });
 });
 
 test("the RPO objective caps the lease, but not the tolerance", () => {

@@ -5,7 +5,14 @@
 //   timeout = its value for near sites + (round trips of the exchange) × excess
 import { type HealthTiming, longestRoundTripMs, type Plan } from "../plan/plan.ts";
 import type { LeaseTimings } from "./epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseDurationMs, leaseTimingsOf, lengthenedLease, planToleranceMs, TOLERANCE_MIN_MS } from "./lease-timings.ts";
+import {
+  DEFAULT_LEASE_TIMINGS,
+  leaseDurationMs,
+  leaseTimingsOf,
+  lengthenedLease,
+  planToleranceMs,
+  TOLERANCE_MIN_MS,
+} from "./lease-timings.ts";
 
 /** The fixed timeouts allow for round trips up to this. A site behind a longer link is distant. */
 export const NEAR_ROUND_TRIP_MS = 50;
@@ -124,7 +131,9 @@ function toleratedGrowthMs(plan: LeasePlan, toleranceMs: number, lease: LeaseTim
 /** Lasts about as long as the silence, so that it adds nothing to the RTO, or longer if the links need it. */
 function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
   const needed = linkLease(plan, excessMs);
-  const tolerated = lengthenedLease(toleratedGrowthMs(plan, planToleranceMs(plan) ?? TOLERANCE_MIN_MS, needed));
+  const tolerated = lengthenedLease(
+    toleratedGrowthMs(plan, planToleranceMs(plan) ?? TOLERANCE_MIN_MS, needed),
+  );
   return {
     ...tolerated,
     ticketMs: tolerated.ticketMs + needed.ticketMs - DEFAULT_LEASE_TIMINGS.ticketMs,

@@ -153,7 +153,11 @@ test("no strategy is said to meet an RPO unless its lag is bounded", async () =>
 });
 
 test("the tolerance is the default one, and only a distributed plan has to state it", async () => {
-  for (const [rto, toleranceMs] of [["10s", 2_000], ["30s", 5_000], ["1h", 5_000]] as const) {
+  for (const [rto, toleranceMs] of [
+    ["10s", 2_000],
+    ["30s", 5_000],
+    ["1h", 5_000],
+  ] as const) {
     const { chosen } = await init({ rto });
     assert.deepEqual([chosen?.toleranceMs, chosen?.plan.strategy.toleranceMs], [toleranceMs, undefined]);
   }

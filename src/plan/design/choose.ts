@@ -214,7 +214,9 @@ async function withDefaultTolerance(
     (figures.worstRtoMs ?? 0) > (chosen.estimate.worstRtoMs ?? 0) &&
     missedObjectives(estimate, requirements).length === 0 &&
     (await strictProblems(plan)).length === 0;
-  return isUsable ? { id: chosen.id, plan, toleranceMs, estimate: figures } : { ...chosen, toleranceMs: null };
+  return isUsable
+    ? { id: chosen.id, plan, toleranceMs, estimate: figures }
+    : { ...chosen, toleranceMs: null };
 }
 
 /** Without `requestedId`, the first variant in VARIANT_PREFERENCE that meets the objectives is chosen. */

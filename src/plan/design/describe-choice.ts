@@ -7,12 +7,7 @@ import { textTable } from "../../core/text/text-table.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
 import type { DatabaseSurvey, SurveyedReplica } from "../../engines/contracts/survey.ts";
 import { engineFacts } from "../../engines/table.ts";
-import {
-  type ChosenPlan,
-  type PlanChoice,
-  type VariantFigures,
-  type VariantVerdict,
-} from "./choose.ts";
+import { type ChosenPlan, type PlanChoice, type VariantFigures, type VariantVerdict } from "./choose.ts";
 import { commentedPlan, printable, withBackups } from "./commented-plan.ts";
 import { KILOMETRE_RULE } from "./distances.ts";
 import { STANDARD_OUTPUT } from "./plan-file.ts";
@@ -74,10 +69,7 @@ function verdictTable(variants: readonly VariantVerdict[]): string[] {
     .split("\n");
 }
 
-function detectionLine(
-  { toleranceMs, estimate }: ChosenPlan,
-  { decisionMs }: Requirements,
-): string {
+function detectionLine({ toleranceMs, estimate }: ChosenPlan, { decisionMs }: Requirements): string {
   if (estimate.decision === "human")
     return `An operator starts every failover, and is assumed to decide within ${formatDurationMs(decisionMs)}.`;
   if (toleranceMs === null) return "Failure detection keeps the engine's default.";

@@ -59,20 +59,20 @@ const CHECK_INTERVAL_MAX_MS = 1_000;
 
 /** The balancer's health checks span the tolerance, and so does the election timeout of an engine that has a leader. */
 function withTolerance(plan: Plan, toleranceMs: number): Plan {
-    const { timing } = plan.balancer;
-    const spreadMs = Math.min(CHECK_INTERVAL_MAX_MS, Math.floor(toleranceMs / timing.fall));
-    const intervalMs = Math.max(timing.intervalMs, spreadMs);
-    const timeoutMs = Math.max(timing.timeoutMs, intervalMs);
-    const fall = Math.max(timing.fall, Math.ceil(toleranceMs / intervalMs));
-    const election = {
-      electionTimeoutMs: toleranceMs,
-      heartbeatMs: Math.floor(toleranceMs / HEARTBEATS_PER_ELECTION),
-    };
-    return {
-      ...plan,
-      workload: { ...plan.workload, ...(electsLeader(plan) ? election : {}) },
-      balancer: { ...plan.balancer, timing: { ...timing, intervalMs, timeoutMs, fall } },
-    };
+  const { timing } = plan.balancer;
+  const spreadMs = Math.min(CHECK_INTERVAL_MAX_MS, Math.floor(toleranceMs / timing.fall));
+  const intervalMs = Math.max(timing.intervalMs, spreadMs);
+  const timeoutMs = Math.max(timing.timeoutMs, intervalMs);
+  const fall = Math.max(timing.fall, Math.ceil(toleranceMs / intervalMs));
+  const election = {
+    electionTimeoutMs: toleranceMs,
+    heartbeatMs: Math.floor(toleranceMs / HEARTBEATS_PER_ELECTION),
+  };
+  return {
+    ...plan,
+    workload: { ...plan.workload, ...(electsLeader(plan) ? election : {}) },
+    balancer: { ...plan.balancer, timing: { ...timing, intervalMs, timeoutMs, fall } },
+  };
 }
 
 export const DISTRIBUTED_VARIANTS = [

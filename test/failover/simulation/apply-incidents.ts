@@ -148,7 +148,11 @@ export const APPLY_INCIDENTS = {
     strategy: { ...SYNCHRONOUS, tolerance: "500ms" },
     seedCount: 2,
     async play(stage) {
-      await applySmoothly(stage, edited(stage, (spec) => void delete spec.strategy["tolerance"]), 200);
+      await applySmoothly(
+        stage,
+        edited(stage, (spec) => void delete spec.strategy["tolerance"]),
+        200,
+      );
       await applySmoothly(stage, stage.cluster.scenario.planText, 200);
     },
   },

@@ -46,7 +46,8 @@ async function rideOutPauses(stage: Stage): Promise<void> {
       void sleep(lengthMs).then(heal);
       for (let waitedMs = 0; waitedMs < lengthMs + 3_000; waitedMs += 50) {
         await sleep(50);
-        if (cluster.sites[0]?.fence.openEpoch() !== 1) violate("fence closed", `by ${name} of ${lengthMs} ms`);
+        if (cluster.sites[0]?.fence.openEpoch() !== 1)
+          violate("fence closed", `by ${name} of ${lengthMs} ms`);
       }
     }
   await expectPrimary(stage, "paris", 0);
@@ -78,7 +79,8 @@ export const INCIDENTS = {
     async play({ cluster, fail, sleep, violate }) {
       fail("killed database", "paris");
       await sleep(2_000);
-      if (!cluster.sites.some(({ fence }) => fence.openEpoch() === 2)) violate("slow failover", "no fence is open");
+      if (!cluster.sites.some(({ fence }) => fence.openEpoch() === 2))
+        violate("slow failover", "no fence is open");
     },
   },
   "damaged-primary": {

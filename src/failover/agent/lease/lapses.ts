@@ -55,7 +55,8 @@ export function trackLeaseLapses(
       lastConfirmation = null;
     },
     check,
-    isOverdue: (nowMs, ageMs) => lastConfirmation !== null && (lastConfirmation.isLapsed || nowMs - lastConfirmation.atMs > ageMs),
+    isOverdue: (nowMs, ageMs) =>
+      lastConfirmation !== null && (lastConfirmation.isLapsed || nowMs - lastConfirmation.atMs > ageMs),
     count: () => count,
   };
 }

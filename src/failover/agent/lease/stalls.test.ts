@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf, lengthenedLease } from "../../../core/failover/lease-timings.ts";
+import {
+  DEFAULT_LEASE_TIMINGS,
+  leaseTimingsOf,
+  lengthenedLease,
+} from "../../../core/failover/lease-timings.ts";
 import { NO_STALLS, recordRenewal, stallProblems, recordLeaseEnd } from "./stalls.ts";
 
 const HOUR_MS = 3_600_000;
@@ -53,5 +57,8 @@ test("a stall that cost the lease is recorded, but neither a handover nor a long
 test("a series of renewals that approach the ticket gives a warning, but one pause does not", () => {
   const timings = leaseTimingsOf({ lease: lengthenedLease(4_500), toleranceMs: 5_000 });
   assert.equal(warningAfter([3_000, 0, 800, 800, 0, 800], { timings }), "");
-  assert.match(warningAfter([800, 800, 800], { timings }), /1\.2s for several.*lease\.ticket and .*lease\.fence/);
+  assert.match(
+    warningAfter([800, 800, 800], { timings }),
+    /1\.2s for several.*lease\.ticket and .*lease\.fence/,
+  );
 });

@@ -66,11 +66,7 @@ export function recordRenewal(
 const NEEDLESS_FAILOVER_MS = 5_000;
 
 /** Records that this site no longer holds the lease. This counts early in an epoch too, or repeated failovers would go unreported. */
-export function recordLeaseEnd(
-  record: StallRecord,
-  timings: LeaseTimings,
-  atMs: number,
-): StallRecord {
+export function recordLeaseEnd(record: StallRecord, timings: LeaseTimings, atMs: number): StallRecord {
   const { lastRenewal, stalls } = record;
   if (lastRenewal === null) return record;
   const lengthMs = atMs - lastRenewal.atMs - timings.renewalMs;
@@ -83,7 +79,11 @@ export function recordLeaseEnd(
   };
 }
 
-function slowStoreProblems({ slowRenewal }: StallRecord, { ticketMs }: LeaseTimings, nowMs: number): Problem[] {
+function slowStoreProblems(
+  { slowRenewal }: StallRecord,
+  { ticketMs }: LeaseTimings,
+  nowMs: number,
+): Problem[] {
   if (slowRenewal === undefined || nowMs - slowRenewal.atMs >= REMEMBERED_MS) return [];
   return [
     warning(

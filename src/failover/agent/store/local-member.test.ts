@@ -7,7 +7,11 @@ import { storeTimings } from "../../../core/failover/link-timings.ts";
 const timings = (roundTripMs: number, jitterMs = 0, strategy: Partial<Strategy> = { toleranceMs: 500 }) => {
   const between = ["one", "two"] as const;
   const link = { between, roundTripMs, jitterMs, lossRatio: 0, bandwidthBitsPerSecond: null };
-  const { heartbeatMs, electionTimeoutMs } = storeTimings({ links: [link], strategy: strategy as Strategy, objectives: [{ survive: "site", recoveryTimeMs: 30_000, recoveryPointMs: 0 }] });
+  const { heartbeatMs, electionTimeoutMs } = storeTimings({
+    links: [link],
+    strategy: strategy as Strategy,
+    objectives: [{ survive: "site", recoveryTimeMs: 30_000, recoveryPointMs: 0 }],
+  });
   return [heartbeatMs, electionTimeoutMs];
 };
 
