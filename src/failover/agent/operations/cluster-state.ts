@@ -37,12 +37,19 @@ export function servingPrimary(decisions: Pick<DecisionLoop, "state">): string |
 }
 
 export async function readClusterState(options: ClusterStateOptions): Promise<ClusterState> {
-  const { site, plan, fullPlan, decisions, signal } = options;
-  const statuses = new Map(
-    await Promise.all(
-      plan.members.map(async (each) => [each.name, await fetchPeerStatus(each, signal)] as const),
+  const statuses = await Promise.all(
+    options.plan.members.map(
+      async (each) => [each.name, await fetchPeerStatus(each, options.signal)] as const,
     ),
   );
+  return clusterStateFrom(options, new Map(statuses));
+}
+
+/** `statuses` may include those of witnesses. */
+export function clusterStateFrom(
+  { site, plan, fullPlan, decisions }: ClusterStateOptions,
+  statuses: ClusterState["statuses"],
+): ClusterState {
   const statusOf = (name: string | null) => {
     const status = statuses.get(name ?? "");
     return typeof status === "object" ? status : undefined;
@@ -50,7 +57,7 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
   const primary = servingPrimary(decisions);
   const synchronousSet = decisions.state().view?.opened?.value;
   const streaming = statusOf(primary)?.recovery?.standbys.filter(({ state }) => state === "streaming");
-  const names = [...new Set([...plan.candidates, ...statuses.keys()])];
+  const names = [...new Set([...plan.candidates, ...plan.members.map(({ name }) => name)])];
   const isSynchronous = (name: string) =>
     synchronousSet?.acknowledgements === 0 || synchronousSet?.standbys.includes(name) === true;
   // A neighbour that is promoted needs the present voters too.

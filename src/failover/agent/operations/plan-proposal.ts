@@ -13,13 +13,15 @@ import {
 } from "../../state-machine/operations/plan-rollout.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { PlanFollower } from "../plan/follower.ts";
-import { type ClusterStateOptions, readClusterState } from "./cluster-state.ts";
+import { clusterStateFrom, type ClusterStateOptions } from "./cluster-state.ts";
 import type { StoredOperations } from "./store.ts";
 
 const PROBE_MS = 2_000;
 
 export const statusOf = ({ plan, signal }: ClusterStateOptions, site: SiteIdentity) =>
   fetchPeerStatus({ ...site, excessRoundTripMs: plan.timings.excessRoundTripMs }, signal);
+export const statusesOf = async (options: ClusterStateOptions, sites: readonly SiteIdentity[]) =>
+  new Map(await Promise.all(sites.map(async (site) => [site.name, await statusOf(options, site)] as const)));
 export const firstOf = async (reasons: readonly Promise<string | null>[]) =>
   (await Promise.all(reasons)).find((reason) => reason !== null) ?? null;
 
@@ -48,12 +50,10 @@ export async function proposeRollout(
   const { plan: current } = options.planFollower.running();
   const target = await options.planFollower.file.resolve(settings);
   if ("refused" in target) return target;
-  const [{ primary, standbys }, answers] = await Promise.all([
-    readClusterState(options),
-    Promise.all(siteIdentities(current).map((site) => statusOf(options, site))),
-  ]);
+  const answers = await statusesOf(options, siteIdentities(current));
+  const { primary, standbys } = clusterStateFrom(options, answers);
   if (primary === null) return { refused: "no site is the primary now; see 'outlast status'" };
-  const statuses = answers.filter((status) => typeof status !== "string");
+  const statuses = [...answers.values()].filter((status) => typeof status !== "string");
   const outdated = statuses.map(cannotApplyReason).find((reason) => reason !== null);
   if (outdated !== undefined) return { refused: outdated };
   const planned = planRollout({

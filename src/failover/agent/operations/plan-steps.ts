@@ -5,8 +5,8 @@ import { planChangeRefusal, siteIdentities } from "../../state-machine/operation
 import { bestSwitchoverTarget } from "../../state-machine/workflows/switchover-target.ts";
 import type { PlanFollower } from "../plan/follower.ts";
 import { isSteadyState, type StoreMember } from "../store/local-member.ts";
-import { readClusterState, servingPrimary } from "./cluster-state.ts";
-import { firstOf, notInstalledReason, statusOf } from "./plan-proposal.ts";
+import { type ClusterState, clusterStateFrom, readClusterState, servingPrimary } from "./cluster-state.ts";
+import { firstOf, notInstalledReason, statusesOf, statusOf } from "./plan-proposal.ts";
 import {
   NOTHING_TO_REPORT,
   type OperationStepOutcome,
@@ -167,9 +167,10 @@ const admit: Perform = async (options, { rollout }) => {
 const join: Perform = async (options, { rollout }) => {
   const { plan } = options.planFollower.running();
   const notes = new Map<string, string>();
-  const reasonFor = async (site: SiteIdentity) => {
+  const sites = siteIdentities(plan);
+  const reasonFor = (site: SiteIdentity, { statuses, standbys }: ClusterState) => {
     const isAdded = includesSite(rollout.added, site);
-    const status = await statusOf(options, site);
+    const status = statuses.get(site.name) ?? "no response";
     if (typeof status === "string") {
       notes.set(site.name, `${site.name} does not answer, and catches up when it is back`);
       return isAdded ? `${site.name} has not started: ${status}` : null;
@@ -182,7 +183,6 @@ const join: Perform = async (options, { rollout }) => {
     if ((status.plan?.revision ?? 0) < rollout.revision) return `${site.name} has not adopted the plan`;
     if (isAdded) notes.set(site.name, `${site.name} has joined`);
     if (recovery?.role === "witness") return null;
-    const { standbys } = await readClusterState(options);
     if (standbys.some(({ name, lagBytes }) => name === site.name && lagBytes !== null)) return null;
     notes.set(
       site.name,
@@ -191,7 +191,8 @@ const join: Perform = async (options, { rollout }) => {
     return "";
   };
   const obstacle = await waitUntilClear(options, STEP_MS, async () => {
-    const reasons = await Promise.all(siteIdentities(plan).map(reasonFor));
+    const state = clusterStateFrom(options, await statusesOf(options, sites));
+    const reasons = sites.map((site) => reasonFor(site, state));
     const allVote = rollout.added.length === 0 || (await options.storeMember.admitLearner(options.signal));
     if (!allVote)
       reasons.push(`the consensus store has not given ${listOf(rollout.added)} a vote: check the firewalls`);
