@@ -33,9 +33,12 @@ export async function followAgents(
     const applied = await fetchAppliedPlan(address, plan.name, signal);
     const { revision } = planFile.current();
     if (applied === null || applied.revision < (revision ?? 0)) return;
-    if (applied.revision === (revision ?? applied.revision)) return await planFile.keep(applied.revision);
+    if (applied.revision === (revision ?? 0)) return await planFile.keep(applied.revision);
     const target = await planFile.resolve(applied.settings);
-    isRemoved = !("refused" in target) && addressIn(target) !== addressIn(plan);
+    const isAbsent = !("refused" in target) && addressIn(target) !== addressIn(plan);
+    // A new balancer may be installed before the plan that adds it is applied.
+    if (isAbsent && revision === null) return;
+    isRemoved = isAbsent;
     const refusal = isRemoved ? null : await planFile.adopt(applied, "catch-up");
     const what = `this balancer cannot adopt the applied plan: ${refusal?.refused}`;
     problems.report(

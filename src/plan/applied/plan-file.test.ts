@@ -3,7 +3,11 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { newProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
+import { currentHost, withHost } from "../../failover/host.ts";
+import { systemClock } from "../../platform/runtime/clock.ts";
 import { checkPlan } from "../load.ts";
+import { followAgents } from "./follow-agents.ts";
 import { installRefusal, localChangeRefusal, openPlanFile } from "./plan-file.ts";
 import { appliedPlanFile, readInstalledRecord } from "./record.ts";
 import { describeSettingsChange, planSettingsOf } from "./settings.ts";
@@ -114,6 +118,35 @@ test("a site that catches up keeps what was installed while it was down", async 
   install(withManualTrigger(PLAN));
   await (await start()).adopt({ revision: 1, settings: planSettingsOf(SLOWER) }, "catch-up");
   assert.deepEqual(await running(), [60_000, "human"]);
+});
+
+test("a new balancer takes the first applied plan that lists it", async (context) => {
+  const withLondon = (text: string) => text.replace("192.0.2.3", "192.0.2.4");
+  async function follow(...published: (readonly [number, string])[]) {
+    const { install, start } = machine(context);
+    install(withLondon(PLAN));
+    const planFile = await start();
+    const stop = new AbortController();
+    const requestJson = async () => {
+      const [revision, text] = published.shift() ?? assert.fail();
+      if (published.length === 0) stop.abort();
+      return { status: 200, body: { workload: "shop", revision, settings: planSettingsOf(text) } };
+    };
+    const ended = await withHost({ ...currentHost(), requestJson }, () =>
+      followAgents({
+        planFile,
+        addressIn: ({ sites }) => sites.find(({ name }) => name === "london")?.address,
+        problems: newProblemBoard({ info: assert.fail, warning: assert.fail }),
+        clock: { ...systemClock, sleep: async () => {} },
+        signal: stop.signal,
+      }),
+    );
+    const { revision, plan } = planFile.current();
+    return [ended, revision, plan.objectives[0]?.recoveryTimeMs];
+  }
+  assert.deepEqual(await follow([1, withLondon(SLOWER)]), ["changed", 1, 60_000]);
+  assert.deepEqual(await follow([1, PLAN], [2, SLOWER], [3, withLondon(SLOWER)]), ["changed", 3, 60_000]);
+  assert.deepEqual(await follow([0, SLOWER]), ["interrupted", 0, 30_000], "nothing was ever applied");
 });
 
 test("a plan is refused if it would undo an installed change that is not in effect yet", async (context) => {
