@@ -176,11 +176,11 @@ const IN_PAIRS = within(
   ...within("released/slow/", "agents", "upgrade-members"),
   // Not the routing policies or measured latency, whose front-ends count as down if another test stalls them.
   ...within("network/slow/", "connect", "haproxy", "ipv6"),
+  // Not the production defaults or the tutorial, whose clients must keep their connections under the default tolerance.
   ...within(
     "deploy/systemd/slow/",
     "upgrade-debian",
-    "tutorial-debian-",
-    "production-defaults",
+    "tutorial-debian-11",
     "adopt-and-recover",
     "adopted-servers",
     "replace-released-agents",

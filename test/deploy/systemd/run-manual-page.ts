@@ -19,6 +19,8 @@ export interface ManualPageSession extends AsyncDisposable {
   /** Cuts a server's power, and discards its disk. */
   lose(name: string): Promise<void>;
   server(name: string): EmulatedServer;
+  /** A failure of `action` names the step, and includes every server's recent logs. */
+  step<T>(name: string, action: () => Promise<T>): Promise<T>;
   /** Runs the commands of a section, optionally filtered by `wanted`. */
   section(
     typed: readonly ManualCommand[],
@@ -77,7 +79,7 @@ export async function startManualPageSession(
     (
       await ask(
         name,
-        "journalctl -u outlast-agent -n 30 -o cat; tail -n 20 /var/lib/outlast/agent/*/member.log",
+        "journalctl -u outlast-agent -n 30 -o short-precise --no-hostname; tail -n 20 /var/lib/outlast/agent/*/member.log",
       )
     ).stdout;
   try {
@@ -98,6 +100,16 @@ export async function startManualPageSession(
     try: async (name, command) => {
       const { stdout, stderr } = await ask(name, command);
       return `${stdout}${stderr}`;
+    },
+    async step(step, action) {
+      try {
+        const result = await action();
+        logStep(step);
+        return result;
+      } catch (cause) {
+        const logs = [...servers.keys()].map(async (name) => `--- ${name}\n${await recentLogs(name)}`);
+        throw new Error(`${step}: ${String(cause)}\n${(await Promise.all(logs)).join("")}`, { cause });
+      }
     },
     async section(typed, heading, wanted = () => true) {
       const lines = typed.filter((line) => line.heading === heading && wanted(line));

@@ -9,7 +9,7 @@ import pg from "pg";
 import { until } from "../../../support/until.ts";
 import { AUDIT_QUERY, CREATE_PAYMENTS, startLiveClient } from "../live-client.ts";
 import { readServersPages, siteAddresses } from "../manual-page.ts";
-import { logStep, type ManualPageSession, startManualPageSession, writeCommand } from "../run-manual-page.ts";
+import { type ManualPageSession, startManualPageSession, writeCommand } from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
 const DATA = "/var/lib/outlast/agent/shop";
@@ -116,15 +116,19 @@ async function runOnDefaults({ network, postgresqlVersion }: ServerLab): Promise
   );
   assert.equal(await client.nextWrites(), "paris");
   await page.type("london", "outlast pause -f shop.yaml --reason test && outlast resume -f shop.yaml");
-  for (const [server, address] of Object.entries(addresses)) await assertPortsRefuse(page, server, address);
+  for (const [server, address] of Object.entries(addresses))
+    await page.step(`the ports of ${server} refuse strangers`, () =>
+      assertPortsRefuse(page, server, address),
+    );
 
   const serials = new Set<string>();
   const hasRenewedThrice = async () =>
     serials.add((await databaseCertificate(addresses["paris"] ?? "")).serialNumber).size > 3;
-  await until("the database has had three renewals", WAIT_MS, hasRenewedThrice, 1_000);
-  assert.match(await page.type("london", "outlast status -f shop.yaml"), /primary paris, epoch 1\b/);
-  assert.deepEqual(client.errors(), {}, "no request has failed");
-  logStep("the certificates were renewed three times");
+  await page.step("the certificates are renewed three times", async () => {
+    await until("the database has had three renewals", WAIT_MS, hasRenewedThrice, 1_000);
+    assert.match(await page.type("london", "outlast status -f shop.yaml"), /primary paris, epoch 1\b/);
+    assert.deepEqual(client.errors(), {}, "no request has failed");
+  });
 
   const password = (await page.type("london", `cat ${DATA}/engine.password`)).trim().split(":").at(-1) ?? "";
   const secrets = [
