@@ -1,14 +1,58 @@
 // Installs the tutorial's cluster, runs the commands of docs/how-to/install.md on its emulated servers, and checks their effects.
+// An application writes throughout, and must lose no acknowledged write.
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
-import { until } from "../../support/until.ts";
+import { eventually, until } from "../../support/until.ts";
+import { AUDIT_QUERY, CREATE_PAYMENTS, type LiveClient, startLiveClient } from "./live-client.ts";
 import { readServersPages, siteAddresses } from "./manual-page.ts";
-import { startManualPageSession, writeCommand } from "./run-manual-page.ts";
+import { type ManualPageSession, startManualPageSession, writeCommand } from "./run-manual-page.ts";
 import type { ServerLab } from "./test-on-servers.ts";
 
 const GATEWAY_ADDRESS = "192.0.2.20";
 const GATEWAY_SECTION = "Add a gateway";
 const DATABASE_PID = "pgrep -o -x -u outlast postgres";
+const AGENT = "/var/lib/outlast/agent/shop";
+const SOCKET = `-h ${AGENT}/member/socket -U postgres`;
+const SITES = ["paris", "frankfurt", "london"];
+
+const psql = (sql: string): string => `psql -XAtq ${SOCKET} -c "${sql}" shop`;
+const withLongerRto = (plan: string): string => plan.replace("rto: 5s", "rto: 30s");
+
+const untilRtoIsApplied = (page: ManualPageSession, server: string, service: "agent" | "balancer") =>
+  eventually(
+    `the ${service} of ${server} has the applied RTO objective`,
+    30_000,
+    async () => {
+      const record = await page.type(server, `cat /var/lib/outlast/${service}/shop/applied-plan.json`);
+      assert.equal(JSON.parse(record).settings.objectives[0].rto, "30s");
+    },
+    500,
+  );
+
+/** The section "Change the plan". `withMadrid` adds a site that is not installed yet. */
+async function changePlan(page: ManualPageSession, client: LiveClient, plan: string, withMadrid: string) {
+  const primary = await client.nextWrites("paris");
+  const session = () => page.type(primary, psql("SELECT pid FROM pg_stat_activity WHERE usename = 'app'"));
+  const records = () => Promise.all(SITES.map((site) => page.type(site, `cat ${AGENT}/applied-plan.json`)));
+  const apply = async (text: string) => {
+    await page.type("paris", writeCommand("shop.yaml", withLongerRto(text)));
+    return await page.try("paris", "outlast apply -f shop.yaml --yes; echo exit code $?");
+  };
+  const [sessionBefore, recordsBefore] = [await session(), await records()];
+  for (const [rejected, reason] of [
+    [withMadrid, /no agent of madrid answers[^]*exit code 4/],
+    [plan.replace("/mnt/shared/backups", "/mnt/other"), /needs 'outlast install'[^]*exit code 4/],
+    [plan.replace("name: shop", "name: bank"), /bank[^]*exit code [24]/],
+  ] as const) {
+    assert.match(await apply(rejected), reason);
+    assert.deepEqual(await records(), recordsBefore);
+  }
+  assert.match(await apply(plan), /rto: 5s → 30s\nEffect:\n {2}no connection is reset\n[^]*exit code 0/);
+  for (const site of SITES) await untilRtoIsApplied(page, site, "agent");
+  for (const server of [...SITES, "gateway"]) await untilRtoIsApplied(page, server, "balancer");
+  await client.nextWrites();
+  assert.equal(await session(), sessionBefore, "the application kept its connection");
+}
 
 /** `setupOf` returns the script that runs on a server before systemd. */
 export async function followInstallGuide(
@@ -28,6 +72,16 @@ export async function followInstallGuide(
     if (name !== "gateway") await page.type(name, "systemctl enable --now postgresql");
   };
 
+  for (const name of SITES) await boot(name, plans[0]);
+  await page.type("paris", writeCommand("shop.sql", sql));
+  for (const heading of ["Install", "Check the cluster", "Create your database"])
+    await page.section(tutorial, heading);
+  await page.type("paris", `pgbench ${SOCKET} --initialize --quiet shop && ${psql(CREATE_PAYMENTS)}`);
+  const authority = await page.type("paris", `cat ${AGENT}/certificates/ca.crt`);
+  await using client = startLiveClient(siteAddresses(plans[0]), authority);
+  await client.nextWrites();
+  const untilHealthy = () => page.type("paris", "outlast status");
+
   let databasePid = "";
   const before: Readonly<Record<string, () => Promise<unknown>>> = {
     [GATEWAY_SECTION]: async () => {
@@ -37,13 +91,18 @@ export async function followInstallGuide(
     },
     "Upgrade Outlast": async () => (databasePid = await page.type("paris", DATABASE_PID)),
     "Add a site": async () => {
-      await page.each(writeCommand("shop.yaml", plans[2]));
-      await boot("madrid", plans[2]);
+      await page.each(writeCommand("shop.yaml", withLongerRto(plans[2])));
+      await boot("madrid", withLongerRto(plans[2]));
     },
-    "Remove a site": () => page.each(writeCommand("shop.yaml", plans[1])),
+    "Remove a site": () => page.each(writeCommand("shop.yaml", withLongerRto(plans[1]))),
     "Replace a failed server": async () => {
       await page.lose("london");
-      await boot("london", plans[1]);
+      await boot("london", plans[1]); // an outdated file
+    },
+    Uninstall: async () => {
+      const primary = await client.nextWrites();
+      await client.stop();
+      client.assertComplete(await page.type(primary, psql(AUDIT_QUERY)), primary);
     },
   };
   const after: Readonly<Record<string, () => Promise<void>>> = {
@@ -63,15 +122,19 @@ export async function followInstallGuide(
       await page.type("gateway", `cp kept ${plan} && systemctl start outlast-balancer`);
       assert.match(await page.try("gateway", "apt-get remove --yes outlast"), /STILL_INSTALLED/);
     },
+    "Switch over for maintenance": () =>
+      page.step("Change the plan", () => changePlan(page, client, plans[1], plans[2])),
     "Upgrade Outlast": async () => {
       assert.equal(await page.type("paris", DATABASE_PID), databasePid, "the database kept running");
       const journal = await page.type("paris", "journalctl -u outlast-agent -o cat");
       assert.match(journal, /epoch/);
       assert.doesNotMatch(journal, /FENCE_CHANGED|FENCE_MISSING/, "the fence needed no repair");
     },
+    "Add a site": async () => assert.match(await untilHealthy(), /^ +madrid: /m),
+    "Remove a site": async () => assert.doesNotMatch(await untilHealthy(), /^ +madrid: /m),
     "Replace a failed server": async () => {
-      const databases = "psql -h /var/lib/outlast/agent/shop/member/socket -U postgres -Atl";
-      assert.match(await page.type("london", databases), /^shop\|app\|/m);
+      assert.match(await page.type("london", `psql ${SOCKET} -Atl`), /^shop\|app\|/m);
+      for (const service of ["agent", "balancer"] as const) await untilRtoIsApplied(page, "london", service);
     },
     Uninstall: async () => {
       const left =
@@ -84,13 +147,12 @@ export async function followInstallGuide(
   const headings = new Set(typed.map(({ heading }) => heading));
   for (const heading of Object.keys({ ...before, ...after }))
     assert.ok(headings.has(heading), `the page has no commands under ${heading}`);
-  for (const name of Object.keys(siteAddresses(plans[1]))) await boot(name, plans[0]);
-  await page.type("paris", writeCommand("shop.sql", sql));
-  for (const heading of ["Install", "Check the cluster", "Create your database"])
-    await page.section(tutorial, heading);
   for (const heading of headings) {
     await before[heading]?.();
     await page.section(typed, heading, ({ server }) => heading !== GATEWAY_SECTION || server === "gateway");
-    await after[heading]?.();
+    await page.step(`${heading}: checks`, async () => {
+      await after[heading]?.();
+      if (heading !== "Uninstall") await client.nextWrites();
+    });
   }
 }
