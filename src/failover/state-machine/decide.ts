@@ -12,7 +12,7 @@
 // Until an epoch is opened, its leader (the coordinator, then the named primary) holds the lease, so one timeout
 // detects the failure of either. All agents act on the same record, so any survivor can continue the failover.
 import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
-import { stallGraceMs } from "../../core/failover/lease-timings.ts";
+import { DEFAULT_LEASE_TIMINGS, stallGraceMs } from "../../core/failover/lease-timings.ts";
 import { recordFailoverWait } from "./failover-waits.ts";
 import { recordGrant } from "./grants.ts";
 import { recordSurvivingPrimary } from "./restarted-primary.ts";
@@ -28,7 +28,13 @@ import { nextSwap, startFailover } from "./next-swap.ts";
 import { isOpeningSet, openingStandbys, predictStandbys } from "./opening-standbys.ts";
 import { hasLostSeal } from "./reverted.ts";
 import { SAFETY_RULES, type SafetyRules } from "./safety-rules.ts";
-import type { FailoverAction, FailoverDecision, FailoverEvent, FailoverState } from "./site-state.ts";
+import {
+  type FailoverAction,
+  type FailoverDecision,
+  type FailoverEvent,
+  type FailoverState,
+  hasEndedOwnLease,
+} from "./site-state.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
 import { mustYieldLease } from "./workflows/yield-lease.ts";
 import { isLogPrefix } from "./choose-primary.ts";
@@ -118,7 +124,8 @@ const HANDLERS: { readonly [K in FailoverEvent["kind"]]: Handler<K> } = {
     });
   },
   closed: (rules, state, { epoch, finalPosition = null }, nowMs) => {
-    const { holder } = state;
+    const { holder, exited } = state;
+    if (exited?.epoch === epoch) return decision({ ...state, exited: { epoch, isFenceClosed: true } });
     if (holder.kind !== "releasing" || holder.epoch !== epoch) return decision(state);
     return nextSwap(
       rules,
@@ -248,17 +255,19 @@ const KNOWN_DOWN_TIMEOUT_MS = 2_000;
 
 /**
  * Shortens the wait, because the tolerance is only meant for stalls. It is skipped if the primary has released its
- * lease or, at the primary's own site, if the engine has restarted as a standby.
+ * lease or, at the primary's own site, if the engine has exited or restarted as a standby.
  */
 function skipStallTolerance(state: FailoverState): FailoverState {
   const { site, view, member, holder, leaseSighting, settings } = state;
   const epochRecord = view?.epoch?.value;
   const hasRestartedAsStandby =
     member.role === "standby" && member.promotedEpoch === null && holder.kind === "none";
-  const skippableMs = settings.timings.silenceMs - KNOWN_DOWN_TIMEOUT_MS;
+  const hasEnded = hasEndedOwnLease(state);
+  const skippableMs =
+    settings.timings.silenceMs - (hasEnded ? DEFAULT_LEASE_TIMINGS.silenceMs : KNOWN_DOWN_TIMEOUT_MS);
   if (skippableMs <= 0 || leaseSighting === null || epochRecord?.phase !== "opened") return state;
   const isReleased = view?.lease?.value.releasedTo != null;
-  if (!isReleased && !(hasRestartedAsStandby && epochRecord.primary === site)) return state;
+  if (!isReleased && !hasEnded && !(hasRestartedAsStandby && epochRecord.primary === site)) return state;
   const silentSinceMs = Math.min(leaseSighting.silentSinceMs, leaseSighting.firstSeenAtMs - skippableMs);
   return { ...state, leaseSighting: { ...leaseSighting, silentSinceMs } };
 }
@@ -347,8 +356,11 @@ function handleEngineExit(rules: SafetyRules, state: FailoverState, nowMs: numbe
   if (epochRecord.epoch !== holder.epoch || member.promotedEpoch === epochRecord.epoch)
     return decision(state);
   const successor = immediateSuccessor(rules, state, nowMs);
-  if (successor === null) return withHolderDecision(state, stopHolding(holder));
   const { epoch, leaseRevision } = holder;
+  if (successor === null) {
+    const exited = mayOpenFence(rules, state, nowMs) && { exited: { epoch, isFenceClosed: false } };
+    return withHolderDecision({ ...state, ...exited }, stopHolding(holder));
+  }
   return decision(
     { ...state, holder: { kind: "releasing", epoch, successor, leaseRevision, isFenceClosed: false } },
     [{ do: "close", epoch }],
@@ -387,7 +399,8 @@ function syncLeaseHolding(state: FailoverState, view: ClusterView, nowMs: number
   const isPromotedPrimary = member.role === "primary" && member.promotedEpoch === epochRecord.epoch;
   const isServing = epochRecord.phase === "opened" && isPromotedPrimary;
   if (!canLeadFailover && !isServing) return decision(state);
-  return decision({ ...state, holder: startHolding(epochRecord.epoch, lease.revision, nowMs) });
+  const { exited: _exited, ...rest } = state;
+  return decision({ ...rest, holder: startHolding(epochRecord.epoch, lease.revision, nowMs) });
 }
 
 /**

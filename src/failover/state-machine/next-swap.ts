@@ -8,7 +8,12 @@ import { namePrimary } from "./name-primary.ts";
 import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
 import { publishPromotionFlags, publishSeal } from "./publish-seal.ts";
 import type { SafetyRules } from "./safety-rules.ts";
-import { type FailoverDecision, type FailoverState, whenReplicaLostNow } from "./site-state.ts";
+import {
+  type FailoverDecision,
+  type FailoverState,
+  hasEndedOwnLease,
+  whenReplicaLostNow,
+} from "./site-state.ts";
 import { isForcedRecovery, type ProposedSwap, type SwapContext } from "./swap-context.ts";
 import { renewalPeriodMs } from "../../core/failover/link-timings.ts";
 
@@ -85,6 +90,9 @@ const inheritedFields = ({
   ...(restartedVoters === undefined || phase === "opened" ? {} : { restartedVoters }),
 });
 
+const leaseToAwait = (state: FailoverState, lease: EpochRecord["after"]): EpochRecord["after"] =>
+  lease !== null && hasEndedOwnLease(state) ? { ...lease, waitMs: 0 } : lease;
+
 /** The leader of an epoch that has not opened holds the lease too, but does not serve. */
 export const isServing = ({ view, holder }: FailoverState): boolean =>
   view?.epoch?.value.phase === "opened" && holder.kind !== "none";
@@ -114,7 +122,7 @@ export function startFailover(
     phase: "sealing",
     coordinator: state.site,
     primary: null,
-    after: rules.leaseToExpire(epochRecord, view.lease, state.site),
+    after: leaseToAwait(state, rules.leaseToExpire(epochRecord, view.lease, state.site)),
     acceptedLoss,
     ...inheritedFields(epochRecord),
   };
@@ -203,7 +211,7 @@ function nextEpoch(
     phase: "sealing",
     coordinator,
     primary: null,
-    after: rules.leaseToExpire(epochRecord, lease, coordinator),
+    after: leaseToAwait(state, rules.leaseToExpire(epochRecord, lease, coordinator)),
     acceptedLoss: epochRecord.phase === "opened" ? null : epochRecord.acceptedLoss,
     ...handoverPosition(epochRecord, lease.value, coordinator),
     ...(epochRecord.phase === "opened" ? {} : { givenUp: (epochRecord.givenUp ?? 0) + 1 }),

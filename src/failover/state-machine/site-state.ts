@@ -94,6 +94,8 @@ export interface FailoverState {
   /** The step of a failover at which this site waits for another, and until when. */
   readonly failoverWait?: { readonly name: string; readonly untilMs: number } | undefined;
   readonly holder: LeaseHolder;
+  /** This site served that epoch until its engine exited, and had no successor to release the lease to. */
+  readonly exited?: { readonly epoch: number; readonly isFenceClosed: boolean } | undefined;
   /** The swap in flight. There is at most one, not counting renewals. */
   readonly pendingSwap: {
     readonly nonce: number;
@@ -183,6 +185,10 @@ export interface FailoverDecision {
   readonly state: FailoverState;
   readonly actions: readonly FailoverAction[];
 }
+
+/** Whether no fence can be open for the current epoch or an earlier one, so that a failover has no lease to wait for. */
+export const hasEndedOwnLease = ({ exited, view }: Pick<FailoverState, "exited" | "view">): boolean =>
+  exited?.isFenceClosed === true && exited.epoch === view?.epoch?.value.epoch;
 
 /** After a forced recovery, no commit waits for a missing standby until the plan's standbys are back. */
 export const whenReplicaLostNow = ({

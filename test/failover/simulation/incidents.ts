@@ -53,6 +53,14 @@ async function rideOutPauses(stage: Stage): Promise<void> {
   await expectPrimary(stage, "paris", 0);
 }
 
+/** A certain failure waits for neither the tolerance nor the lease. */
+async function recoverFromCrash({ cluster, fail, sleep, violate }: Stage): Promise<void> {
+  fail("killed database", "paris");
+  await sleep(2_000);
+  if (!cluster.sites.some(({ fence }) => fence.openEpoch() === 2))
+    violate("slow failover", "no fence is open");
+}
+
 export const INCIDENTS = {
   "pauses-on-defaults": { ...THREE_SITES, strategy: DEFAULTS, seedCount: 3, play: rideOutPauses },
   /** The site may lead the store, whose election must end before the fence closes. */
@@ -72,16 +80,16 @@ export const INCIDENTS = {
       }
     },
   },
-  /** A certain failure waits for neither the tolerance nor the lease. */
-  "crash-on-defaults": {
+  "crash-on-defaults": { ...THREE_SITES, strategy: DEFAULTS, play: recoverFromCrash },
+  "crash-with-manual-trigger": {
     ...THREE_SITES,
-    strategy: DEFAULTS,
-    async play({ cluster, fail, sleep, violate }) {
-      fail("killed database", "paris");
-      await sleep(2_000);
-      if (!cluster.sites.some(({ fence }) => fence.openEpoch() === 2))
-        violate("slow failover", "no fence is open");
-    },
+    strategy: { ...DEFAULTS, trigger: "human" },
+    play: recoverFromCrash,
+  },
+  "asynchronous-crash-on-defaults": {
+    ...THREE_SITES,
+    strategy: { mode: "asynchronous", trigger: "automatic" },
+    play: recoverFromCrash,
   },
   "damaged-primary": {
     ...THREE_SITES,
