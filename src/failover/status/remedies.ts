@@ -65,6 +65,7 @@ export function withStorageRemedies(
   const hasSoundPrimary = sites.some(({ site, problems }) => site === primary && !problems.some(isDamage));
   const hasSuccessor = sites.some(({ canTakeOver }) => canTakeOver === "yes");
   const spareStandbyCount = sites.filter(({ role }) => role === "standby").length - 1;
+  const whenReplicaLost = standbysNeeded === 0 ? "continue" : "block";
   function remedyAt({ site, problems }: SiteStatus, repair: string): string {
     const reseed = `run 'outlast reinitialise ${site} --reason TEXT'`;
     const isLost = problems.some(isLoss);
@@ -74,13 +75,13 @@ export function withStorageRemedies(
         return `no standby can take over now: ${repair}; if every site has lost them, drop the database or restore a backup (docs/how-to/restore.md)`;
       if (spareStandbyCount < standbysNeeded)
         return `${repair}; a new primary could not commit without this site, so a switchover needs another standby or whenReplicaLost: continue`;
-      return `run 'outlast switchover'${spareStandbyCount < (epoch?.acknowledgements ?? 0) ? "" : `, then ${asStandby}`}`;
+      return `run 'outlast switchover', then ${asStandby}`;
     }
     if (!hasSoundPrimary || epoch === null || primary === null)
       return isLost ? "reseed this site once a site with sound files is the primary" : repair;
-    if (reseedRefusal(site, primary, { ...epoch, primary }) === null) return asStandby;
+    if (reseedRefusal(site, primary, { ...epoch, primary }, whenReplicaLost) === null) return asStandby;
     return isLost
-      ? "reseed this site once commits no longer need it as a synchronous standby (docs/how-to/failover.md#reinitialise-a-standby)"
+      ? `commits need this standby: bring back another one, or set strategy.whenReplicaLost: continue with 'outlast apply -f PLAN' until the reseed has ended; then ${reseed}`
       : repair;
   }
   return sites.map((site) => ({

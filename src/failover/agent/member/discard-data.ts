@@ -4,7 +4,7 @@
 import type { EngineProcess, MemberSpec } from "../../../engines/contracts/engine.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
-import type { FailoverState } from "../../state-machine/site-state.ts";
+import { type FailoverState, whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { RECONNECT_MAX_MS } from "../lease/reconnecting-voters.ts";
 import type { DataMember } from "./data-member.ts";
@@ -33,13 +33,15 @@ const POLL_MS = 50;
 const WITHDRAWALS_MAX = Math.ceil((2 * RECONNECT_MAX_MS) / LEAVE_TIMEOUT_MS);
 
 /** Explains why this site's data cannot be discarded now, or returns null if it can. */
-export function discardRefusal({ site, view, member }: FailoverState): string | null {
+export function discardRefusal(state: FailoverState): string | null {
+  const { site, view, member } = state;
   const epochRecord = view?.epoch?.value;
   const synchronousSet = view?.opened?.value;
   if (epochRecord === undefined || synchronousSet === undefined)
     return "the primary is not known from the consensus store yet";
   if (epochRecord.phase !== "opened" || epochRecord.primary === null) return "a failover is in progress";
-  return reseedRefusal(site, member.role === "primary" ? site : epochRecord.primary, synchronousSet);
+  const primary = member.role === "primary" ? site : epochRecord.primary;
+  return reseedRefusal(site, primary, synchronousSet, whenReplicaLostNow(state));
 }
 
 /** Like `discardRefusal`, but it allows a standby that has not followed a chosen primary, which may be waiting for it to be repaired. */

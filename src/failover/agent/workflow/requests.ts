@@ -16,6 +16,8 @@ import {
 import type { WorkflowHandlers } from "../api/server.ts";
 import { noPromotableSiteRefusal, promotableSites } from "../../state-machine/promotable.ts";
 import { mayHaveChanged, UNFENCE_UNCONFIRMED } from "../../state-machine/workflows/orphaned-step.ts";
+import type { WhenReplicaLost } from "../../../core/plan/plan.ts";
+import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import {
   bestSwitchoverTarget,
@@ -86,6 +88,7 @@ export function buildWorkflowRequest(
   site: string,
   sites: readonly string[],
   preferred: string | null = sites[0] ?? null,
+  whenReplicaLost: WhenReplicaLost = "block",
 ): WorkflowRequest | { readonly refused: string } {
   const epochRecord = view.epoch?.value;
   // A failover that is waiting for seals can be restarted with an accepted data loss.
@@ -133,7 +136,7 @@ export function buildWorkflowRequest(
       const reason =
         synchronousSet === undefined
           ? "the synchronous standbys are not known from the consensus store yet"
-          : reseedRefusal(from, primary, synchronousSet);
+          : reseedRefusal(from, primary, synchronousSet, whenReplicaLost);
       if (reason !== null) return { refused: reason };
       return { kind: "reinitialise", from, to: null, coordinator: from };
     }
@@ -232,7 +235,8 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         return {
           refused: `this engine has no standbys and can be moved only by restoring a backup: stop all writers, then run 'outlast backup now', 'outlast fence --site ${view.opened?.value.primary}' and 'outlast failover --to SITE'`,
         };
-      const builtRequest = buildWorkflowRequest(body, view, site, sites, candidates[0]);
+      const whenReplicaLost = whenReplicaLostNow(decisions.state());
+      const builtRequest = buildWorkflowRequest(body, view, site, sites, candidates[0], whenReplicaLost);
       if ("refused" in builtRequest) return builtRequest;
       const mayDepose = body.deposePrimary === true && body.reason !== undefined;
       if (isServing && !mayDepose) return { refused: servingPrimaryRefusal(builtRequest.from) };
