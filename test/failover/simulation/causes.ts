@@ -42,7 +42,7 @@ const FAULTS_BY_CAUSE: Readonly<
   "cannot-commit": { own: ["paused database", "frozen machine", "slow disk", "failing disk"] },
   "storage-failed": { own: ["failing disk", ...(Object.keys(FILE_FAULTS) as FaultName[])] },
   "agent-stopped": { own: ["restarted agent"] },
-  "agent-killed": { own: ["killed agent"] },
+  "agent-ended": { own: ["killed agent"] },
   "machine-restarted": { own: ["power loss", "lost disk"] },
   paused: { own: ["paused agent", "frozen machine"] },
   isolated: { any: UNREACHABLE },

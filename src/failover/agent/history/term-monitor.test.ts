@@ -113,3 +113,13 @@ test("a hung disk does not hold up the agent's replacement", () =>
     await term.stop(true);
     assert.doesNotMatch(machine.file ?? "", /released/);
   }));
+
+test("a shutdown that a hung disk has not recorded is not reported as a kill", () =>
+  atPrimary(async ({ machine, term, startAgent, savedCauses }) => {
+    await savedCauses();
+    machine.isDiskHung = true;
+    await term.stop(false);
+    machine.isDiskHung = false;
+    await (await startAgent()).stop(true);
+    assert.deepEqual(await savedCauses(), ["the agent of paris ended without recording a shutdown"]);
+  }));

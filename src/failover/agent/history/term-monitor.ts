@@ -47,7 +47,7 @@ const storedTermSchema = z.object({
 
 /** A hung disk must not hold up the agent's exit, or the successor that has to renew the lease. */
 const SAVE_WAIT_MS = { stopped: 500, replaced: 100 };
-const INTERRUPTIONS: readonly PrimaryCauseKind[] = ["agent-stopped", "agent-killed", "machine-restarted"];
+const INTERRUPTIONS: readonly PrimaryCauseKind[] = ["agent-stopped", "agent-ended", "machine-restarted"];
 
 const plainCauses = ({ causes }: PrimaryTerm) => causes.map(({ kind, words }) => ({ kind, words }));
 
@@ -79,8 +79,9 @@ async function restoreTerm(
   if (term.phase !== "serving" || bootId === null || stored.bootId === null) return term;
   // The term had been interrupted already, so what came afterwards explains nothing.
   if (INTERRUPTIONS.some((kind) => hasCause(term, kind))) return { ...term, phase: "lapsed" };
+  // A kill and a crash leave no record, but neither does a shutdown whose disk takes longer than SAVE_WAIT_MS.
   return stored.bootId === bootId
-    ? withCause(term, "agent-killed", `the agent of ${site} was killed, or crashed`, atMs)
+    ? withCause(term, "agent-ended", `the agent of ${site} ended without recording a shutdown`, atMs)
     : withCause(term, "machine-restarted", `the machine of ${site} was restarted or replaced`, atMs);
 }
 

@@ -16,7 +16,7 @@ export type PrimaryCauseKind =
   | "cannot-commit"
   | "storage-failed"
   | "agent-stopped"
-  | "agent-killed"
+  | "agent-ended"
   | "machine-restarted"
   | "paused"
   | "isolated"

@@ -18,7 +18,7 @@ test("the history tells a crashed server from a lost site, and finds no loss onc
 
   // The rig's sites share a kernel, so a lost one returns without a reboot.
   assert.partialDeepStrictEqual(afterReturn, {
-    causes: [{ kind: "agent-killed" }],
+    causes: [{ kind: "agent-ended" }],
     reallyLost: { transactions: 0 },
   });
   assert.match(
