@@ -130,6 +130,13 @@ test("settings that weaken acknowledgements raise alarms", () => {
   assert.deepEqual(seen({ statementTimeS: 3 }).alarms, ["SYNCHRONOUS_WAIT_BOUNDED max_statement_time"]);
 });
 
+test("an asynchronous primary that does not flush its commits reports that a crash may leave no trace of them", () => {
+  const hasUnflushedCommits = (durable: boolean) =>
+    mariadbObservation({ ...primary, durable }, { ...member, isAsynchronous: true }, new Map())
+      .hasUnflushedCommits;
+  assert.deepEqual([hasUnflushedCommits(false), hasUnflushedCommits(true)], [true, undefined]);
+});
+
 test("a standby's position is what it received, and its leader is its replication source", () => {
   const standby = { readOnly: true, semiSync: false, threads: null };
   const streaming = seen({ ...standby, slave });

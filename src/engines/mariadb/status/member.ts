@@ -292,7 +292,7 @@ export function mariadbObservation(
   status: MariadbStatus,
   member: Pick<
     MemberSpec,
-    "name" | "members" | "hasUserDatabases" | "continuesWithoutStandby" | "unsafeNoFsync"
+    "name" | "members" | "hasUserDatabases" | "continuesWithoutStandby" | "unsafeNoFsync" | "isAsynchronous"
   >,
   progress: ReadonlyMap<string, StandbyPositions>,
 ): MemberObservation {
@@ -326,6 +326,7 @@ export function mariadbObservation(
   ];
   // Users cancel commits, and going on without a standby releases those that wait.
   const expectsReleasedCommits = member.hasUserDatabases === true || member.continuesWithoutStandby === true;
+  const skipsFlushes = member.isAsynchronous === true && member.unsafeNoFsync !== true && !status.durable;
   const leader = inRecovery
     ? sourceHost === null
       ? null
@@ -353,6 +354,7 @@ export function mariadbObservation(
       ...namedConnectionProblems(status),
       ...binlogFormatProblems(status),
     ],
+    ...(!inRecovery && skipsFlushes && { hasUnflushedCommits: true }),
     ...replicationErrorOf(status),
     replication: {
       system: status.system,

@@ -2,7 +2,8 @@
 //
 // A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
 // rollback can look like a crash. The count is therefore a lower bound, and after an expected loss a count of 0 also needs a log that
-// reaches the last position that the site published as the primary. A rollback to a later point cannot be noticed.
+// reaches the last position that the site published as the primary.
+// docs/adr/0087 says which commits a count of 0 covers.
 import { formatPlural } from "../../../core/text/quantities.ts";
 import { describeUnprotected, splitUnprotected } from "../data-loss/failover-loss.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
@@ -98,13 +99,13 @@ export function actualLossOf(
   const { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters, unprotected } = change;
   if (from === null) return unknownLoss("the previous primary was not recorded");
   const [ahead] = divergentStandbys(change, rejoins);
-  const noLoss = (evidence: string, verdict = "no loss") => {
+  const noLoss = (evidence: string) => {
     // A commit that was never flushed, or a row that was never logged, is in no log.
     if (unprotected !== undefined) return unknownLoss(describeUnprotected(unprotected));
     if (published.hasUnflushedCommits === true)
-      return unknownLoss(`${evidence}, but commits that override synchronous_commit may have left no trace`);
+      return unknownLoss(`${evidence}, but its settings let it acknowledge commits before they were flushed`);
     return ahead === undefined
-      ? countedLoss(0, `${verdict}: ${evidence}`)
+      ? countedLoss(0, `no loss: ${evidence}`)
       : unknownLoss(
           `${ahead.site} had transactions that ${from} lacked, so ${from} may have been rolled back`,
         );
@@ -138,12 +139,8 @@ export function actualLossOf(
     return unknownLoss(`the rejoin of ${from} could not count its divergent transactions: ${what}`);
   const hasPublishedLog =
     logEnd?.branch === fromEpoch && logEnd.upTo >= (published.position ?? Number.POSITIVE_INFINITY);
-  if (!isLossExpected) return noLoss(`no transaction existed only on ${from}`);
-  return hasPublishedLog
-    ? noLoss(
-        `${from} returned with no transaction that ${to} lacks (a disk rollback to its last moments, or a session's unflushed commit, would not show)`,
-        "none found",
-      )
+  return !isLossExpected || hasPublishedLog
+    ? noLoss(`no transaction existed only on ${from}`)
     : unknownLoss(
         `${from} had no divergent transaction, which proves nothing if a disk was restored from a snapshot`,
       );

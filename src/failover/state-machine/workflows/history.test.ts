@@ -67,7 +67,7 @@ test("an epoch without a workflow is an automatic failover, whose divergent tran
   assert.equal(entries[1]?.unconfirmedTransactions, 3);
 });
 
-test("after an expected loss, none is found only if the old primary's log can vouch for that", () => {
+test("after an expected loss, it is 0 only if the old primary's log can vouch for that", () => {
   const estimate = { ...loss.estimate, lastKnown: { position: 1_020, ageMs: 700 } };
   const lossWith = (
     logEnd: RejoinRecord["logEnd"],
@@ -84,10 +84,10 @@ test("after an expected loss, none is found only if the old primary's log can vo
       positionsShowRollback,
     })[1]?.reallyLost;
   const complete = { branch: 1, upTo: 1_020 };
-  assert.match(
-    lossWith(complete)?.words ?? "",
-    /^none found: paris returned with no transaction .* rollback/,
-  );
+  assert.deepEqual(lossWith(complete), {
+    transactions: 0,
+    words: "no loss: no transaction existed only on paris",
+  });
   for (const logEnd of [{ branch: 1, upTo: 1_019 }, { branch: 0, upTo: 2_000 }, undefined])
     assert.equal(lossWith(logEnd), null);
   assert.equal(lossWith(complete, {}, false), null, "a volume's position proves nothing");
