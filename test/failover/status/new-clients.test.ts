@@ -66,7 +66,13 @@ test("with one standby, the remedy names no refused reseed, and no switchover af
     return sites.find(({ site }) => site === damaged)?.problems[0]?.next ?? "";
   };
   assert.match(remedy("paris", "block"), /^repair it; a new primary could not commit/);
-  assert.match(remedy("paris", "continue"), /^run 'outlast switchover', then run 'outlast reinitialise paris/);
+  assert.match(
+    remedy("paris", "continue"),
+    /^run 'outlast switchover', then run 'outlast reinitialise paris/,
+  );
   assert.match(remedy("frankfurt", "continue"), /^run 'outlast reinitialise frankfurt/);
-  assert.match(remedy("frankfurt", "block"), /whenReplicaLost: continue with 'outlast apply.*then run 'outlast reinitialise/);
+  assert.match(
+    remedy("frankfurt", "block"),
+    /whenReplicaLost: continue with 'outlast apply.*then run 'outlast reinitialise/,
+  );
 });
