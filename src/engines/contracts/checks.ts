@@ -45,7 +45,7 @@ export interface DatabaseDamage extends Pick<StorageDamage, "cause"> {
   readonly databases: readonly string[];
   /** The two latest attempts to open one of them have both found damage. */
   readonly isConfirmed: boolean;
-  /** Identifies those whose files are missing or corrupt. A database that is created again has another ID. */
+  /** Identifies the databases or tables whose files are missing or corrupt. One that is created again has another ID. */
   readonly lostIds: readonly string[];
 }
 
@@ -62,26 +62,32 @@ export interface DatabaseChecks {
   examineNamed(databases: readonly string[], signal: AbortSignal): Promise<readonly Problem[]>;
   /** From the latest results for that process of the engine; null if they show none. */
   damage(processIdentity: string): DatabaseDamage | null;
-  /** The IDs of all databases in the latest list, or null if there has been none. */
+  /** All such IDs in the latest list, or null if there has been none. */
   listedIds(): readonly string[] | null;
 }
 
 export interface EngineChecks {
-  /** Present if the databases are user-managed and can depend on the host. */
+  /** Present if a database can fail while the server works. */
   readonly databases?: DatabaseChecks;
-  /** Opens a new connection to this site's engine. With `write` it also commits a write that needs disk space. */
-  examine(write: boolean, signal: AbortSignal): Promise<SiteCheckResult>;
+  /**
+   * Opens a new connection to this site's engine. With `write` it also commits a write that needs disk space. Absent if the engine
+   * starts no process for a connection, because a hung server then cannot be told from an overloaded one.
+   */
+  examine?(write: boolean, signal: AbortSignal): Promise<SiteCheckResult>;
   /** Returns the PID of the process that accepts connections, or null if none is running. */
-  listenerPid(): Promise<number | null>;
+  listenerPid?(): Promise<number | null>;
   /** Present where standbys run an engine of their own, on their own disks. */
   readonly standbys?: {
     /** Logs in at another site with the credentials that replication and rewinding use. */
-    logIn(peer: { readonly name: string; readonly address: string }, signal: AbortSignal): Promise<PeerLogin>;
+    logIn?(
+      peer: { readonly name: string; readonly address: string },
+      signal: AbortSignal,
+    ): Promise<PeerLogin>;
     /** Why the running engine would not start again with its configuration files as they are now. */
-    restartProblems(signal: AbortSignal): Promise<readonly Problem[]>;
+    restartProblems?(signal: AbortSignal): Promise<readonly Problem[]>;
     /** The directories that the engine writes to. */
-    directories(): Promise<readonly string[]>;
+    directories?(): Promise<readonly string[]>;
   };
   /** A command line that starts one of the engine's programs as the engine's user, and exits 0 if it works. */
-  testRunCommand(program: string): readonly string[];
+  testRunCommand?(program: string): readonly string[];
 }

@@ -15,6 +15,7 @@ import { provisionMariadb } from "./provision.ts";
 import { attachReplicatedMariadb } from "./replicated-member.ts";
 import { hasRecordedDivergence } from "./status/recorded-differences.ts";
 import { attachMariadb } from "./status/attach.ts";
+import { mariadbDatabaseChecks } from "./status/damaged-tables.ts";
 import { startStandbyProgress } from "./status/standby-progress.ts";
 
 export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clock }): Engine {
@@ -41,6 +42,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
       restartedPrimaryCheck: "before",
       clonesBesideData: true,
       findUniqueValues,
+      checks: ({ member }) => ({ databases: mariadbDatabaseChecks(member, clock), standbys: {} }),
       attach: (spec) => attachReplicatedMariadb(spec, clock),
     },
   };

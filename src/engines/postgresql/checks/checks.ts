@@ -120,7 +120,12 @@ export async function serverDirectories(data: string): Promise<string[]> {
   return (await listDirectory(data)).length === 0 ? [] : resolved;
 }
 
-export function postgresqlChecks({ installed, member }: CheckedMember, clock: Clock): EngineChecks {
+type PostgresqlChecks = EngineChecks &
+  Required<Pick<EngineChecks, "examine">> & {
+    readonly standbys: Required<NonNullable<EngineChecks["standbys"]>>;
+  };
+
+export function postgresqlChecks({ installed, member }: CheckedMember, clock: Clock): PostgresqlChecks {
   const peers = member.members.map(({ name }) => name).filter((name) => name !== member.name);
   const layout = postgresqlLayout(member.memberDirectory);
   const accessFile = async () =>

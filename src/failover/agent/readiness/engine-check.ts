@@ -1,6 +1,6 @@
 // Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
 import { failing, type Problem } from "../../../core/problem.ts";
-import type { EngineChecks, WalHolder } from "../../../engines/contracts/engine.ts";
+import type { EngineChecks, SiteCheckResult, WalHolder } from "../../../engines/contracts/engine.ts";
 import { NO_SERVICE, recordService } from "../../state-machine/workflows/storage-handover.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { processActivity } from "../../../platform/runtime/process-identity.ts";
@@ -39,6 +39,14 @@ const SHUTDOWN_GRACE_MS = 1_000;
 
 /** A database that is being dropped is gone from the next list, and one that is opened again by then has a new result. */
 const LOSS_CONFIRMED_MS = 5_000;
+
+const NO_FINDINGS: SiteCheckResult = {
+  kind: "examined",
+  problems: [],
+  writeError: null,
+  processes: [],
+  walHolders: [],
+};
 
 const stoppedProblems = (processes: readonly { readonly pid: number; readonly name: string }[]): Problem[] =>
   processes
@@ -86,13 +94,13 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
       outage = null;
       return [];
     }
-    const pidFile = await orDiskFailure(checks.listenerPid());
+    const pidFile = await orDiskFailure(checks.listenerPid?.() ?? Promise.resolve(member.pid()));
     const listenerPid = pidFile.kind === "done" ? pidFile.value : null;
     // A primary whose data directory has gone has no PID file either, and must still be examined.
     const pid = listenerPid ?? (isPrimary && checks.standbys !== undefined ? member.pid() : null);
     if (pid === null) return null;
     const [startedAtMs, activityBefore] = [clock.nowMs(), processActivity(pid)];
-    const examination = await checks.examine(isPrimary, signal);
+    const examination = (await checks.examine?.(isPrimary, signal)) ?? NO_FINDINGS;
     if (member.process() !== process || options.signal.aborted) return null;
     const probe = {
       examination,

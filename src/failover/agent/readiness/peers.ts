@@ -10,7 +10,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { type LinkDelay, linkTimeoutMs } from "../../../core/failover/link-timings.ts";
 import { currentHost } from "../../host.ts";
 
-export type LogIn = NonNullable<EngineChecks["standbys"]>["logIn"];
+export type LogIn = NonNullable<NonNullable<EngineChecks["standbys"]>["logIn"]>;
 
 export interface PeerCheckTarget extends LinkDelay {
   readonly name: string;

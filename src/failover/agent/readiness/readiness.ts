@@ -59,13 +59,15 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
   const binaries = [
     ...Object.values(options.installed.programs).map((path) => ({
       path,
-      testCommand: checks?.testRunCommand(path) ?? null,
+      testCommand: checks?.testRunCommand?.(path) ?? null,
     })),
     ...Object.values(options.storeInstalled.programs).map((path) => ({ path, testCommand: null })),
   ];
   const directories = async () => [
     options.dataDirectory,
-    ...(standbyChecks !== undefined && (await member.hasData()) ? await standbyChecks.directories() : []),
+    ...(standbyChecks?.directories !== undefined && (await member.hasData())
+      ? await standbyChecks.directories()
+      : []),
   ];
   /** Peers admit a new site one by one, so its logins are not checked until it has data. */
   const onceSeeded =
@@ -75,7 +77,9 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
   const peers = plan.voters
     .filter(({ name }) => name !== site)
     .map((peer) =>
-      standbyChecks === undefined || !plan.hasStandbys || !plan.members.some(({ name }) => name === peer.name)
+      standbyChecks?.logIn === undefined ||
+      !plan.hasStandbys ||
+      !plan.members.some(({ name }) => name === peer.name)
         ? peer
         : {
             ...peer,
@@ -115,9 +119,8 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
       run: async (signal) => {
         const reading = context.poller.observed();
         // An error that the running server sees in its files is in the status already.
-        const isSkipped =
-          standbyChecks === undefined || reading.kind === "unknown" || reading.value.settings?.broken != null;
-        return isSkipped ? [] : await standbyChecks.restartProblems(signal);
+        const isSkipped = reading.kind === "unknown" || reading.value.settings?.broken != null;
+        return isSkipped ? [] : ((await standbyChecks?.restartProblems?.(signal)) ?? []);
       },
     },
     { name: "the store's filter", run: async () => context.storeFilter.problems() },
