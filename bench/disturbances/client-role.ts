@@ -18,6 +18,8 @@ export interface WriterReport {
   readonly sessions: number;
   /** The sessions that were opened at the first primary, and can no longer write. */
   readonly resets: number;
+  /** How often the acknowledgements moved to another site. */
+  readonly failovers: number;
   /** Each begins a timeline, also at the same site. */
   readonly promotions: number;
   readonly lost: number;
@@ -28,6 +30,8 @@ const IDLE_SESSIONS = 4;
 const WRITE_EVERY_MS = 50;
 const RETRY_MS = 100;
 const CONNECT_MAX_MS = 2_000;
+/** For the sessions that are opened before and after the measurement. */
+const UNMEASURED_CONNECT_MAX_MS = 30_000;
 const LAST_WRITE_MAX_MS = 3_000;
 const PROGRESS_MS = 250;
 
@@ -38,10 +42,11 @@ const acknowledged = new Map<string, number>();
 let progress: WriterProgress = { acknowledgedAtMs: null };
 let keyCount = 0;
 let latestPrimary = "";
+let failovers = 0;
 
 /** Returns null unless the site is a primary. Queries have no timeout, so only a server or a fence ends a session. */
-async function connectToPrimary(host: string): Promise<pg.Client | null> {
-  const options = { host, port: POSTGRESQL_PORTS.readWrite, connectionTimeoutMillis: CONNECT_MAX_MS };
+async function connectToPrimary(host: string, timeoutMs: number): Promise<pg.Client | null> {
+  const options = { host, port: POSTGRESQL_PORTS.readWrite, connectionTimeoutMillis: timeoutMs };
   const client = new pg.Client({ ...options, ...APPLICATION });
   client.on("error", () => undefined); // the next query reports the error
   const isPrimary = await client
@@ -63,6 +68,7 @@ function write(client: pg.Client): Promise<boolean> {
     () => {
       progress = { acknowledgedAtMs: clock.nowMs() };
       acknowledged.set(key, clock.nowMs());
+      if (client.host !== latestPrimary) failovers += 1;
       latestPrimary = client.host;
       return true;
     },
@@ -77,7 +83,7 @@ async function writeUntilFailure(client: pg.Client, signal: AbortSignal): Promis
 /** One of these runs for each site, so that a silent site delays no connection to the next primary. */
 async function writeAt(host: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const client = await connectToPrimary(host);
+    const client = await connectToPrimary(host, CONNECT_MAX_MS);
     if (client !== null) await writeUntilFailure(client, signal).then(() => client.end());
     await clock.sleep(RETRY_MS);
   }
@@ -85,7 +91,7 @@ async function writeAt(host: string, signal: AbortSignal): Promise<void> {
 
 async function openSession(hosts: readonly string[]): Promise<pg.Client> {
   for (const host of hosts) {
-    const client = await connectToPrimary(host);
+    const client = await connectToPrimary(host, UNMEASURED_CONNECT_MAX_MS);
     if (client !== null) return client;
   }
   throw new Error(`no primary among ${hosts.join(", ")}`);
@@ -98,6 +104,7 @@ async function runWriters(): Promise<void> {
   const stop = new AbortController();
   process.once("SIGTERM", () => stop.abort());
   const first = await openSession(addresses);
+  latestPrimary = first.host;
   const firstTimeline = await timelineOf(first);
   const others = Array.from({ length: BUSY_SESSIONS + IDLE_SESSIONS - 1 }, () => openSession([first.host]));
   const sessions = [first, ...(await Promise.all(others))];
@@ -117,6 +124,7 @@ async function runWriters(): Promise<void> {
     acknowledgedAtMs,
     sessions: sessions.length,
     resets: survived.filter((hasSurvived) => !hasSurvived).length,
+    failovers,
     promotions: (await timelineOf(last)) - firstTimeline,
     lost: keys.length - (rowCount ?? 0),
   };

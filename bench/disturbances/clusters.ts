@@ -1,8 +1,12 @@
 // Starts a cluster of either system behind one interface.
-import { basename } from "node:path";
+import { cp, mkdtemp } from "node:fs/promises";
+import { basename, join } from "node:path";
 import type { Plan } from "../../src/core/plan/plan.ts";
+import { makeDirectory } from "../../src/platform/runtime/files/files.ts";
 import type { Lab } from "../../src/verify/lab/start-lab.ts";
+import { LAB_LOGS_DIRECTORY } from "../../src/verify/lab/supervisor/supervisor.ts";
 import type { LabHost } from "../../src/verify/lab/topology.ts";
+import { until } from "../../test/support/until.ts";
 import { protectedPrimary, providePeerPrograms, startPeerCluster } from "../patroni/one-run.ts";
 import { PEERS } from "../patroni/settings.ts";
 import { recoveryTools, startWorkload } from "../recovery/workload.ts";
@@ -14,11 +18,14 @@ export interface Cluster extends AsyncDisposable {
   readonly observer: LabHost;
   /** The process that manages a site's database, as the lab's faults name it. */
   readonly manager: string;
-  /** Resolves to the primary once all standbys follow it. */
+  /** Resolves to the primary once all standbys stream from it, commits wait for one, and the store works. */
   protectedPrimary(): Promise<LabHost>;
   /** Runs `action` while nothing polls the sites. */
   unobserved<T>(action: () => Promise<T>): Promise<T>;
 }
+
+const HEALTHY_WITHIN_MS = 120_000;
+const POLL_MS = 200;
 
 type Started = Pick<Awaited<ReturnType<typeof startWorkload>>, "lab" | "sites" | "observer" | "processes">;
 
@@ -33,7 +40,17 @@ const withoutPoller =
 
 async function startOutlast(plan: Plan, seed: number, signal: AbortSignal): Promise<Cluster> {
   const workload = await startWorkload({ plan, tools: await recoveryTools(signal), seed, signal });
-  return { ...workload, manager: "agent", unobserved: withoutPoller(workload, "statuses") };
+  const hasStore = async () =>
+    Object.values(await workload.statuses()).every((status) => status?.recovery?.store.inContact === true);
+  return {
+    ...workload,
+    manager: "agent",
+    async protectedPrimary() {
+      await until("every agent is in contact with the store", HEALTHY_WITHIN_MS, hasStore, POLL_MS);
+      return await workload.protectedPrimary();
+    },
+    unobserved: withoutPoller(workload, "statuses"),
+  };
 }
 
 async function startPatroni(plan: Plan, seed: number, signal: AbortSignal): Promise<Cluster> {
@@ -54,3 +71,12 @@ async function startPatroni(plan: Plan, seed: number, signal: AbortSignal): Prom
 
 export const SYSTEMS = { Outlast: startOutlast, Patroni: startPatroni } as const;
 export type SystemName = keyof typeof SYSTEMS;
+export const SYSTEM_NAMES = Object.keys(SYSTEMS) as SystemName[];
+
+/** Returns the new directory, which is in `parent`. */
+export async function copyLogs({ lab }: Cluster, parent: string, system: SystemName): Promise<string> {
+  await makeDirectory(parent);
+  const directory = await mkdtemp(join(parent, `disturbances-${system}-`));
+  await cp(lab.pathOf(LAB_LOGS_DIRECTORY), directory, { recursive: true });
+  return directory;
+}

@@ -6,7 +6,7 @@ import { labProcesses } from "../recovery/lab-processes.ts";
 import type { WriterProgress, WriterReport } from "./client-role.ts";
 import type { Cluster } from "./clusters.ts";
 import { type Row, ROWS, type RowName } from "./rows.ts";
-import { siteProcesses } from "./site-processes.ts";
+import { hasExited, siteProcesses, totalTicks } from "./site-processes.ts";
 
 export interface RowResult extends Omit<WriterReport, "acknowledgedAtMs"> {
   /** The longest time without an acknowledged write. */
@@ -16,16 +16,17 @@ export interface RowResult extends Omit<WriterReport, "acknowledgedAtMs"> {
 }
 
 const CLIENT_ROLE = fileURLToPath(new URL("client-role.ts", import.meta.url));
-/** Patroni's loop_wait. The fault begins at a random point of that cycle, and a reaction can take a whole one. */
+/** Patroni's loop_wait. A reaction can take a whole cycle, so the clients write for that long after a disturbance. */
 const CYCLE_MS = 10_000;
 const WARM_UP_MS = 1_000;
+const IN_FLIGHT_MS = 500;
 const STEADY_MS = 2_000;
 const WRITES_WITHIN_MS = 180_000;
 const POLL_MS = 250;
 const IDLE_SETTLE_MS = 10_000;
 const IDLE_MS = 2 * CYCLE_MS;
 
-/** `phase` is between 0 and 1. */
+/** `phase`, between 0 and 1, delays the fault by that part of a cycle if the result depends on it. */
 export async function measureRow(cluster: Cluster, name: RowName, phase: number): Promise<RowResult> {
   const { lab, sites, observer } = cluster;
   const row: Row = ROWS[name];
@@ -33,6 +34,7 @@ export async function measureRow(cluster: Cluster, name: RowName, phase: number)
   async function nextWrite(): Promise<void> {
     const sinceMs = clock.nowMs();
     const hasWritten = async () => {
+      if (await hasExited(lab, observer, "write")) await clients.ended(observer, "write"); // throws its error
       // Until the new process prints, the last line is the report of the row before.
       const atMs = (await clients.lastOutputOf<WriterProgress>(observer, "write"))?.acknowledgedAtMs;
       return typeof atMs === "number" && atMs > sinceMs;
@@ -43,12 +45,14 @@ export async function measureRow(cluster: Cluster, name: RowName, phase: number)
   const primary = await cluster.protectedPrimary();
   await clients.beginRole(observer, "write", name, ...sites.map(({ address }) => address));
   await nextWrite();
-  await clock.sleep(WARM_UP_MS + (row.endsPrimary ? phase * CYCLE_MS : 0));
+  await clock.sleep(WARM_UP_MS + (row.dependsOnCycle ? phase * CYCLE_MS : 0));
   const faultAtMs = clock.nowMs();
   const evidence = await row.inject({ cluster, primary, clients });
-  await clock.sleep(row.endsPrimary ? STEADY_MS : CYCLE_MS);
+  const watched = clock.sleep(row.endsPrimary ? 0 : CYCLE_MS);
+  // A commit that was in flight at the fault is no recovery.
+  await clock.sleep(IN_FLIGHT_MS);
   await nextWrite();
-  await clock.sleep(STEADY_MS);
+  await Promise.all([watched, clock.sleep(STEADY_MS)]);
   await nextWrite();
   await lab.call("stopProcess", { host: observer.name, name: "write" });
   await clients.ended(observer, "write");
@@ -66,15 +70,14 @@ export async function measureRow(cluster: Cluster, name: RowName, phase: number)
 /** Returns the mean of the sites, in percent of one core: the database, the store's member and their manager. */
 export async function measureIdleCpu(cluster: Cluster): Promise<number> {
   const { lab, sites } = cluster;
-  async function totalTicks(): Promise<number> {
-    const processes = await Promise.all(sites.map((site) => siteProcesses(lab, site)));
-    return processes.flat().reduce((sum, { ticks }) => sum + ticks, 0);
-  }
+  const clusterTicks = async () =>
+    totalTicks((await Promise.all(sites.map((site) => siteProcesses(lab, site)))).flat());
   await cluster.protectedPrimary();
   return await cluster.unobserved(async () => {
     await clock.sleep(IDLE_SETTLE_MS);
-    const before = await totalTicks();
+    const [before, fromMs] = [await clusterTicks(), clock.nowMs()];
     await clock.sleep(IDLE_MS);
-    return Number(((((await totalTicks()) - before) * 1_000) / IDLE_MS / sites.length).toFixed(2));
+    const ticks = (await clusterTicks()) - before;
+    return Number(((ticks * 1_000) / (clock.nowMs() - fromMs) / sites.length).toFixed(2));
   });
 }

@@ -1,4 +1,4 @@
-// Reads the state and the CPU time of all processes at a lab's sites.
+// Reads the state and the CPU time of a lab host's processes, and its packet counters.
 import { readdir, readFile } from "node:fs/promises";
 import { ifProcessHidden } from "../../src/platform/runtime/files/expected-errors.ts";
 import type { Lab } from "../../src/verify/lab/start-lab.ts";
@@ -13,10 +13,30 @@ export interface SiteProcess {
   readonly ticks: number;
 }
 
-export async function siteProcesses(lab: Lab, site: LabHost): Promise<SiteProcess[]> {
+export const totalTicks = (processes: readonly SiteProcess[]): number =>
+  processes.reduce((sum, { ticks }) => sum + ticks, 0);
+
+async function initPidOf(lab: Lab, host: LabHost): Promise<number | null> {
   const { places } = await lab.call("status", {});
-  const initPid = places.find(({ name }) => name === site.name)?.initPid;
-  if (initPid == null) return [];
+  return places.find(({ name }) => name === host.name)?.initPid ?? null;
+}
+
+export async function hasExited(lab: Lab, host: LabHost, process: string): Promise<boolean> {
+  const { places } = await lab.call("status", {});
+  const { processes = [] } = places.find(({ name }) => name === host.name) ?? {};
+  return processes.some(({ name, pid }) => name === process && pid === null);
+}
+
+/** The packets that the host has sent and received, except on its loopback interface. */
+export async function packetCount(lab: Lab, host: LabHost): Promise<number> {
+  const table = await readFile(lab.pathOf(`/proc/${await initPidOf(lab, host)}/net/dev`), "utf8");
+  const interfaces = [...table.matchAll(/^ *(?!lo:)\S+: *(.*)$/gm)].map(([, line = ""]) => line.split(/ +/));
+  return interfaces.reduce((sum, counters) => sum + Number(counters[1]) + Number(counters[9]), 0);
+}
+
+export async function siteProcesses(lab: Lab, site: LabHost): Promise<SiteProcess[]> {
+  const initPid = await initPidOf(lab, site);
+  if (initPid === null) return [];
   const directory = lab.pathOf(`/proc/${initPid}/root/proc`);
   const processes: SiteProcess[] = [];
   for (const pid of (await readdir(directory)).filter((name) => /^\d+$/.test(name))) {

@@ -24,7 +24,7 @@ export interface PeerRun extends SeenByClients {
   readonly site: string;
 }
 
-const READY_WITHIN_MS = 120_000;
+const READY_WITHIN_MS = 240_000;
 const WARM_UP_MS = 8_000;
 const WATCH_MS = 90_000;
 /**
@@ -35,9 +35,15 @@ const STEADY_MS = 4_000;
 const POLL_MS = 100;
 const SITE_ROLE = fileURLToPath(new URL("site-role.ts", import.meta.url));
 
-type Roles = Readonly<
-  Record<string, { readonly role?: string; readonly sync_standby?: boolean; readonly state?: string } | null>
->;
+/** A response to Patroni's GET /patroni. */
+interface MemberReport {
+  readonly role?: string;
+  readonly state?: string;
+  readonly replication_state?: string;
+  readonly sync_standby?: boolean;
+  readonly cluster_unlocked?: boolean;
+}
+type Roles = Readonly<Record<string, MemberReport | null>>;
 
 export async function providePeerPrograms(plan: Plan, signal: AbortSignal): Promise<PeerPrograms> {
   const options = { cacheDirectory: defaultCacheDirectory(), progress: printProgress };
@@ -192,11 +198,12 @@ export async function protectedPrimary(
     const reports = sites.map((site) => ({ site, ...now[site.address] }));
     const primary = reports.find(({ site }) => leads(now[site.address]))?.site;
     const others = reports.filter(({ site }) => site !== primary);
-    const streaming = others.every(({ state }) => state === "streaming" || state === "running");
+    const streaming = others.every((other) => other.replication_state === "streaming");
+    const hasLeader = reports.every((report) => report.cluster_unlocked !== true);
     const acknowledging = others.some((other) => other.sync_standby || "quorum_standby" in other);
-    if (primary !== undefined && streaming && acknowledging) return primary;
+    if (primary !== undefined && hasLeader && streaming && acknowledging) return primary;
     if (clock.nowMs() > untilMs || signal.aborted)
-      throw new Error(`the peer's cluster did not come up within 2 minutes: ${JSON.stringify(now)}`);
+      throw new Error(`the peer's cluster did not come up within 4 minutes: ${JSON.stringify(now)}`);
     await clock.sleep(POLL_MS, signal);
   }
 }
