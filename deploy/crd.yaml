@@ -451,7 +451,7 @@ spec:
                         - block
                     tolerance:
                       type: string
-                      description: "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies; the two cannot be combined. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`. Default: a fifth of the strictest `rto`, from `500ms` to `5s`."
+                      description: "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies. `tolerance` cannot be combined with `lease.silence`. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`. Default: a fifth of the strictest `rto`, from `500ms` to `5s`."
                       pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                       allOf:
                         - pattern: ^(?:.*[1-9])

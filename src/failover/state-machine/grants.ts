@@ -5,17 +5,10 @@
 //   peer:     grants while it knows no later epoch, and then waits for the lease as if it had just been renewed
 //
 // The ticket precedes every grant, so the fence closes within P + F of the grant of whichever site serves next.
-import type { FailoverState } from "./site-state.ts";
+import type { FailoverState, GrantRequest } from "./site-state.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 
 type Sighting = NonNullable<FailoverState["leaseSighting"]>;
-
-export interface GrantRequest {
-  readonly storeId: string;
-  readonly epoch: number;
-  /** The primary's fence is open, so no other epoch serves. */
-  readonly isServing: boolean;
-}
 
 export const mayGrant = (
   rules: SafetyRules,

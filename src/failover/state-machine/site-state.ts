@@ -7,7 +7,6 @@ import type {
   LeaseRecord,
   RestartedPrimaryCheck,
 } from "../../core/failover/epoch-records.ts";
-import type { GrantRequest } from "./grants.ts";
 import type { LeaseHolder, LeaseHolderAction, RenewalResponse } from "./lease-holder.ts";
 import type { PromotionLimit } from "./promotable.ts";
 import type { EnforcedRegions } from "./regions.ts";
@@ -113,6 +112,13 @@ export interface FailoverState {
   readonly nextNonce: number;
   /** Set permanently if the store was replaced or rolled back. The fence stays closed until an operator intervenes. */
   readonly distrustReason: string | null;
+}
+
+export interface GrantRequest {
+  readonly storeId: string;
+  readonly epoch: number;
+  /** The primary's fence is open, so no other epoch serves. */
+  readonly isServing: boolean;
 }
 
 export type FailoverEvent =

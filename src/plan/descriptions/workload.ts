@@ -125,7 +125,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "writes continue",
   ),
   "spec.strategy.tolerance": keyDescription(
-    "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies; the two cannot be combined. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`.",
+    "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. The lease and the store's election timeout follow it up to `5s`. A plan with `lease` has no default tolerance, and `lease.silence` applies. `tolerance` cannot be combined with `lease.silence`. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`.",
     "a fifth of the strictest `rto`, from `500ms` to `5s`",
   ),
   "spec.strategy.readOnlyWithoutQuorum": keyDescription(

@@ -40,6 +40,9 @@ const LOSS_ESTIMATE_MS = 800;
  * With whenReplicaLost: continue, 2 s without progress, plus updating the store and then the synchronous standby names.
  */
 const DEGRADE_MS = 3_000;
+/** The lost standby may have led the store. Its 2 s then count from the end of the election, which takes up to two timeouts. */
+const degradeMs = (plan: Plan<FailoverStrategy>): number =>
+  Math.max(DEGRADE_MS, DEGRADE_MS - 500 + 2 * storeTimings(plan).electionTimeoutMs);
 
 /** The longest link of the example plans, at which the engines' promotion times were measured. */
 const MEASURED_LINK_MS = 14;
@@ -110,7 +113,7 @@ function withoutFailover(
     );
   const reason = "commits wait for a standby until it is removed from the synchronous set";
   return remainingStandbys < configuredStandbys
-    ? withoutRerouting(term("wait", DEGRADE_MS, reason))
+    ? withoutRerouting(term("wait", degradeMs(plan), reason))
     : withoutRerouting();
 }
 

@@ -10,11 +10,10 @@ import { currentHost } from "../../host.ts";
 import { STORE_DOWN_MS } from "../store-rebuild/decision.ts";
 import type { PeerAgent } from "../loop/peer-status.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
-import type { HolderActions } from "./holder-actions.ts";
 
 export interface GrantRequestOptions
   extends Pick<AgentContext, "site" | "plan" | "decisions" | "clock" | "signal"> {
-  readonly lastConfirmation: HolderActions["lastConfirmation"];
+  readonly lastConfirmation: () => { readonly epoch: number; readonly atMs: number } | null;
   /** Why writes must not be acknowledged without the store, or null if they may. */
   readonly obstacle: () => string | null;
 }

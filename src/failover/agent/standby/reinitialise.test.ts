@@ -21,6 +21,7 @@ function standby(
   const state = () =>
     ({
       site: "b",
+      settings: { whenReplicaLost: "block" },
       member: { role: "standby", followedEpoch: 1, ...member },
       view: { epoch: { value: epoch }, opened },
     }) as unknown as FailoverState;

@@ -17,6 +17,7 @@ import {
   type StoredPlan,
 } from "../../../core/api/applied-plan.ts";
 import { planLeaseTimings } from "../../../core/failover/link-timings.ts";
+import { storeTimings } from "../../../core/failover/link-timings.ts";
 import { dataSites, hasSingleVoter, type Plan } from "../../../core/plan/plan.ts";
 import { addressedSites } from "../../../core/plan/site-address.ts";
 import { canonicalJson } from "../../../core/text/canonical-json.ts";
@@ -140,7 +141,7 @@ function rolloutOf({ current, target, revision, primary, streaming, unfinished }
   };
 }
 
-function effectsOf({ primary, target }: RolloutInputs, rollout: Rollout): string[] {
+function effectsOf({ primary, current, target }: RolloutInputs, rollout: Rollout): string[] {
   const { primaries, removed, added, restarts, restartsPrimary } = rollout;
   const isWitness = (site: string) => !namesOf(dataSites(target)).includes(site);
   const resets = [
@@ -154,6 +155,9 @@ function effectsOf({ primary, target }: RolloutInputs, rollout: Rollout): string
   return [
     ...(resets.length === 0 ? ["no connection is reset"] : resets),
     ...added.map(({ name }) => `${name} joins${isWitness(name) ? "" : ", and is cloned from the primary"}`),
+    ...(storeTimings(target).electionTimeoutMs < storeTimings(current).electionTimeoutMs
+      ? ["the consensus store keeps its longer election timeout until you restart the agents, one at a time"]
+      : []),
   ];
 }
 
