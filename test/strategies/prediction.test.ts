@@ -93,7 +93,10 @@ test("losing a standby causes no downtime while enough remain to acknowledge", a
 test("two data sites: losing the witness costs nothing, and losing the standby costs the switch to running alone", async () => {
   const plan = await loadPlan("examples/postgresql-witness.yaml");
   assert.equal(await predictedMs(plan, loseSite, "london"), 2 * 12);
-  assert.equal(await predictedMs(plan, loseSite, "frankfurt"), 3_000 + 2 * 12);
+  // With a tolerance of 1 s, the store's election timeout is 288 ms.
+  assert.equal(await predictedMs(plan, loseSite, "frankfurt"), 2_500 + 2 * 288 + 2 * 12);
+  const impatient = withStrategy(plan, { toleranceMs: 500 });
+  assert.equal(await predictedMs(impatient, loseSite, "frankfurt"), 3_000 + 2 * 12);
   assert.equal(
     await predictedMs(withStrategy(plan, { whenReplicaLost: "block" }), loseSite, "frankfurt"),
     NEVER,

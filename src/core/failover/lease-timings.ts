@@ -38,8 +38,8 @@ export function defaultToleranceMs({ objectives }: Pick<Plan, "objectives">): nu
 
 /** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if it has no standby to fail over to. */
 export function planToleranceMs(plan: Pick<Plan, "strategy" | "objectives">): number | undefined {
-  const { kind, lease, toleranceMs } = plan.strategy;
-  const hasDefault = lease === undefined && kind !== "backup-restore" && kind !== "distributed";
+  const { lease, toleranceMs } = plan.strategy;
+  const hasDefault = lease === undefined && plan.strategy.kind.endsWith("-replication");
   return toleranceMs ?? (hasDefault ? defaultToleranceMs(plan) : undefined);
 }
 

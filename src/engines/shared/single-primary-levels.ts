@@ -10,8 +10,8 @@ export const singlePrimaryLevels =
   (pages: { readonly commits: string; readonly standbys: string }): ConsistencyLevelsOf =>
   (plan) => {
     const { strategy } = plan;
-    if (strategy.kind === "distributed") throw new RangeError("expected a strategy with a primary");
     const { acknowledgements, whenReplicaLost = "block" } = strategy;
+    if (acknowledgements === undefined) throw new RangeError("expected a strategy with a primary");
     const isSynchronous = acknowledgements > 0;
     const byThePrimary = {
       // With two sites, only the primary's site votes.

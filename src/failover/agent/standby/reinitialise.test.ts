@@ -8,6 +8,8 @@ import type { AgentMetadata } from "../member/metadata.ts";
 import { type ReinitialiserOptions, startReinitialiser } from "./reinitialise.ts";
 import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
+const settings = { whenReplicaLost: "block" };
+
 /** A standby of epoch 1 that has left the synchronous set. `done` lists what happens to it. */
 function standby(
   replace: (cancel: AbortSignal, failOver: () => void) => Promise<void>,
@@ -21,7 +23,7 @@ function standby(
   const state = () =>
     ({
       site: "b",
-      settings: { whenReplicaLost: "block" },
+      settings,
       member: { role: "standby", followedEpoch: 1, ...member },
       view: { epoch: { value: epoch }, opened },
     }) as unknown as FailoverState;
@@ -111,7 +113,12 @@ test("data is not set aside if a failover begins while the primary is asked for 
     () => assert.fail("cloned"),
     {},
     {
-      state: () => ({ site: "b", member: { role: "standby" }, view: { epoch: { value: epoch }, opened } }),
+      state: () => ({
+        site: "b",
+        settings,
+        member: { role: "standby" },
+        view: { epoch: { value: epoch }, opened },
+      }),
       async findUniqueValues(_primary: string, cancel: AbortSignal) {
         epoch = { ...epoch, epoch: 2, phase: "sealing" };
         await systemClock.sleep(60_000, cancel);
@@ -134,7 +141,7 @@ test("a standby that cannot leave the synchronous set keeps its data, and is sto
     {},
     {
       withdrawals,
-      state: () => ({ site: "b", member: { role: "standby" }, view }),
+      state: () => ({ site: "b", settings, member: { role: "standby" }, view }),
       clock: virtualClock(),
     },
   );
@@ -156,7 +163,7 @@ test("a standby that keeps a chosen primary waiting is set aside, although the l
       {},
       {
         isPromoted: async () => answers.shift(),
-        state: () => ({ site: "b", member: { role: "standby", followedEpoch }, view }),
+        state: () => ({ site: "b", settings, member: { role: "standby", followedEpoch }, view }),
       },
     );
   };
@@ -185,6 +192,7 @@ async function resultOfSecondAttempt(later: object): Promise<string> {
     {
       state: () => ({
         site: "b",
+        settings,
         member: { role: "standby", ...member },
         view: {
           epoch: { value: { epoch: 1, phase: "opened", primary: "a" } },

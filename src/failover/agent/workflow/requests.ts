@@ -42,6 +42,8 @@ export interface WorkflowRequestsOptions {
   /** The first candidate is the preferred primary. */
   readonly candidates: readonly string[];
   readonly policy: FailoverPolicy;
+  /** The other data sites normally have a copy of the data. */
+  readonly hasStandbys: boolean;
   /** The engine does not support standbys. */
   readonly withoutStandbys: boolean;
   readonly token: string;
@@ -245,12 +247,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
         ...(body.kind === "failover" && !mayDepose && { lastLeaseRevision: view.lease?.revision ?? 0 }),
       };
       const others = candidates.filter((name) => name !== request.from);
-      if (
-        isServing &&
-        policy.hasColdSites !== true &&
-        others.length > 0 &&
-        promotableSites(others, view).length === 0
-      )
+      if (isServing && options.hasStandbys && others.length > 0 && promotableSites(others, view).length === 0)
         return { refused: noPromotableSiteRefusal(request.from) };
       const id = newWorkflowId(view.epoch?.value.epoch ?? 0);
       const newRecord: WorkflowRecord = {

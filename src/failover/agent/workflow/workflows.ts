@@ -203,6 +203,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     sites,
     candidates: plan.candidates,
     policy: plan.policy,
+    hasStandbys: plan.hasStandbys,
     withoutStandbys: options.withoutStandbys,
     token: options.token,
     decisions,
