@@ -36,10 +36,10 @@ export function defaultToleranceMs({ objectives }: Pick<Plan, "objectives">): nu
   return Math.min(DEFAULT_TOLERANCE_MAX_MS, Math.max(TOLERANCE_MIN_MS, shareMs));
 }
 
-/** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if it has no standby to fail over to. */
+/** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if its other sites are cold. */
 export function planToleranceMs(plan: Pick<Plan, "strategy" | "objectives">): number | undefined {
   const { lease, toleranceMs } = plan.strategy;
-  const hasDefault = lease === undefined && plan.strategy.kind.endsWith("-replication");
+  const hasDefault = lease === undefined && plan.strategy.kind !== "backup-restore";
   return toleranceMs ?? (hasDefault ? defaultToleranceMs(plan) : undefined);
 }
 
