@@ -7,10 +7,11 @@ import { startProber } from "./prober.ts";
 import { openWorkloadCheck } from "./workload-check.ts";
 import { exampleBalancerPlan } from "../plan-example.ts";
 
-test("a site that reports a change is probed at once for the next round, and not again in that round", async () => {
+test("a site that reports a change is probed at once for the next round, and not again in that round", async (t) => {
   let ready = false;
   const server = createServer((_request, answer) => answer.writeHead(ready ? 200 : 503).end("{}"));
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
+  t.after(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
   const results: SiteProbeResult[] = [];
   let notify = () => undefined as void;
@@ -50,6 +51,4 @@ test("a site that reports a change is probed at once for the next round, and not
       [2, true],
     ],
   );
-  server.closeAllConnections();
-  await new Promise((done) => server.close(done));
 });
