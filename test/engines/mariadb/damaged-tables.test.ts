@@ -52,10 +52,10 @@ test("the check of a MariaDB site's tables", async (context) => {
     await context.test(
       `reports an unreadable ${path} as damage without a loss, until it is repaired`,
       async () => {
-        await sql(primary, "FLUSH LOCAL TABLES");
         await chmod(join(datadir, path), 0);
         try {
-          await assert.rejects(sql(primary, "SELECT * FROM app.notes"));
+          // The flush follows the damage, so that nothing can open the table again in between.
+          await assert.rejects(sql(primary, "FLUSH LOCAL TABLES", "SELECT * FROM app.notes"));
           assert.deepEqual(await codes(), ["STORAGE_DAMAGED"]);
           assert.equal(checks.damage("process")?.isConfirmed, false);
           await codes();
