@@ -36,10 +36,10 @@ export function defaultToleranceMs({ objectives }: Pick<Plan, "objectives">): nu
   return Math.min(DEFAULT_TOLERANCE_MAX_MS, Math.max(TOLERANCE_MIN_MS, shareMs));
 }
 
-/** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if its other sites are cold. */
+/** The tolerance with which a plan runs. Undefined if only its `lease` decides, or if it has no standby to fail over to. */
 export function planToleranceMs(plan: Pick<Plan, "strategy" | "objectives">): number | undefined {
   const { lease, toleranceMs } = plan.strategy;
-  const hasDefault = lease === undefined && plan.strategy.kind !== "backup-restore";
+  const hasDefault = lease === undefined && !["backup-restore", "distributed"].includes(plan.strategy.kind);
   return toleranceMs ?? (hasDefault ? defaultToleranceMs(plan) : undefined);
 }
 
