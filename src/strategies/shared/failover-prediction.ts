@@ -40,9 +40,11 @@ const LOSS_ESTIMATE_MS = 800;
  * With whenReplicaLost: continue, 2 s without progress, plus updating the store and then the synchronous standby names.
  */
 const DEGRADE_MS = 3_000;
+/** The part of that which already allows for an election in the store. */
+const INCLUDED_ELECTION_MS = 500;
 /** The lost standby may have led the store. Its 2 s then count from the end of the election, which takes up to two timeouts. */
 const degradeMs = (plan: Plan<FailoverStrategy>): number =>
-  Math.max(DEGRADE_MS, DEGRADE_MS - 500 + 2 * storeTimings(plan).electionTimeoutMs);
+  DEGRADE_MS + Math.max(0, 2 * storeTimings(plan).electionTimeoutMs - INCLUDED_ELECTION_MS);
 
 /** The longest link of the example plans, at which the engines' promotion times were measured. */
 const MEASURED_LINK_MS = 14;

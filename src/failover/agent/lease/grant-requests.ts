@@ -1,19 +1,18 @@
 // Asks the other data sites for grants while the store does not answer the primary's renewals (src/failover/state-machine/grants.ts).
-import { AGENT_ROUTES, type GrantRequestBody, grantResponseSchema } from "../../../core/api/agent-routes.ts";
+import { type GrantRequestBody, grantResponseSchema } from "../../../core/api/agent-routes.ts";
 import { linkTimeoutMs, renewalPeriodMs } from "../../../core/failover/link-timings.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
 import { type Problem, warning } from "../../../core/problem.ts";
-import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
 import { requestErrorMessage } from "../../../platform/protocols/http/client.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { currentHost } from "../../host.ts";
 import { STORE_DOWN_MS } from "../store-rebuild/decision.ts";
-import type { PeerAgent } from "../loop/peer-status.ts";
+import { type PeerAgent, peerUrl } from "../loop/peer-status.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
+import { type AgentObservations, openFenceEpoch } from "../loop/status.ts";
 
 export interface GrantRequestOptions
   extends Pick<AgentContext, "site" | "plan" | "decisions" | "clock" | "signal"> {
-  readonly lastConfirmation: () => { readonly epoch: number; readonly atMs: number } | null;
+  readonly lastConfirmation: () => AgentObservations["lastConfirmation"];
   /** Why writes must not be acknowledged without the store, or null if they may. */
   readonly obstacle: () => string | null;
 }
@@ -35,7 +34,7 @@ async function requestGrant(
   request: GrantRequestBody,
   signal: AbortSignal,
 ): Promise<string | null> {
-  const url = `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.grant.path}`;
+  const url = peerUrl(peer.address, "grant");
   try {
     const { body } = await currentHost().requestJson(url, signal, request);
     const { site, isGranted } = grantResponseSchema.safeParse(body).data ?? {};
@@ -79,7 +78,8 @@ export function startGrantRequests(options: GrantRequestOptions): GrantRequests 
       if (confirmation?.epoch !== epoch || view === null) return;
       if (nowMs - renewedAtMs < overdueMs || nowMs < nextRequestAtMs) return;
       nextRequestAtMs = nowMs + timings.renewalMs / 2;
-      const isServing = nowMs - confirmation.atMs < timings.fenceMs;
+      const isServing =
+        openFenceEpoch({ lastConfirmation: confirmation, fenceMs: timings.fenceMs, nowMs }) !== null;
       void ask({ storeId: view.storeId, epoch, nonce, isServing }, nowMs);
     },
     onRenewed(sentAtMs) {

@@ -24,6 +24,9 @@ export interface PeerAgent extends LinkDelay {
 /** Includes the engine version that the peer runs or will run. */
 export type PeerDataState = Reading<DataState> & { readonly version?: string };
 
+export const peerUrl = (address: string, route: keyof typeof AGENT_ROUTES): string =>
+  componentUrl(address, PORTS.agent) + AGENT_ROUTES[route].path;
+
 /** Returns an error message if the status cannot be obtained. */
 export async function fetchPeerStatus(
   peer: PeerAgent,
@@ -31,7 +34,7 @@ export async function fetchPeerStatus(
   timeoutMs = TIMEOUT_MS,
 ): Promise<AgentStatus | string> {
   try {
-    const url = `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.status.path}`;
+    const url = peerUrl(peer.address, "status");
     const { body } = await withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
       currentHost().requestJson(url, timeoutSignal),
     );
@@ -75,13 +78,9 @@ export async function announceRestart(
   await Promise.allSettled(
     peers.map((peer) =>
       withTimeout(linkTimeoutMs(timeoutMs, "request", peer), signal, (timeoutSignal) =>
-        currentHost().requestJson(
-          `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.peerRestarted.path}`,
-          timeoutSignal,
-          {
-            site,
-          },
-        ),
+        currentHost().requestJson(peerUrl(peer.address, "peerRestarted"), timeoutSignal, {
+          site,
+        }),
       ),
     ),
   );

@@ -1,11 +1,9 @@
 // Asks the agents whether a site could work as the primary now (site-checks.ts).
 import type { AgentStatus } from "../../../core/api/agent.ts";
-import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
 import { type SiteCheckRequest, siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
 import { isAgentTooOld, TOO_OLD, TOO_OLD_REMEDY } from "../../../core/api/oldest-release.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
 import type { EngineReplication } from "../../../engines/contracts/engine.ts";
-import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
+import { peerUrl } from "../loop/peer-status.ts";
 import { requestErrorMessage } from "../../../platform/protocols/http/client.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { type ReplicationPath, replicationPaths } from "../../state-machine/workflows/replication-paths.ts";
@@ -54,7 +52,7 @@ export async function requestSiteCheck(
   const address = plan.members.find(({ name }) => name === from)?.address;
   if (address === undefined) throw new RangeError(`no member ${from}`);
   try {
-    const url = `${componentUrl(address, PORTS.agent)}${AGENT_ROUTES.checkSite.path}`;
+    const url = peerUrl(address, "checkSite");
     const response = await withTimeout(
       linkTimeoutMs(REQUEST_MAX_MS, "session", plan.timings),
       signal,
