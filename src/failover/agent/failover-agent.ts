@@ -43,7 +43,6 @@ import { startPlanFollower } from "./plan/follower.ts";
 import { succeed } from "./plan/succession.ts";
 import type { ReplaceableAgent } from "./plan/successive-agents.ts";
 import { isSteadyState } from "./store/local-member.ts";
-import { waitUntil } from "../../platform/runtime/poll.ts";
 
 export interface FailoverAgent extends ReplaceableAgent, Pick<StatusProvider, "status" | "report"> {
   /** Resolves if the agent cannot continue because the fence is missing or changed. */
@@ -54,9 +53,6 @@ export interface FailoverAgent extends ReplaceableAgent, Pick<StatusProvider, "s
   /** Moves the primary away, if it is here and a standby can take it. Call it before disposing of the agent. */
   switchOverOnStop(): Promise<void>;
 }
-
-const OBSERVE_AGAIN_MS = 50;
-const LAST_OBSERVATION_MS = 1_000;
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE, what the fence throws). */
 export async function startFailoverAgent(options: FailoverAgentOptions): Promise<FailoverAgent> {
@@ -94,7 +90,9 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     log,
     (action, state) => perform(action, state),
     options.rules,
-    (decision) => [term, observer, grantor].forEach((watcher) => watcher.observe(decision)),
+    (decision) => {
+      if (!stop.signal.aborted) for (const watcher of [term, observer, grantor]) watcher.observe(decision);
+    },
   );
   const { fencedBecause } = metadataFile.current();
   if (fencedBecause !== null) decisions.distrust(fencedBecause);
@@ -239,7 +237,12 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     clientPath.run(),
     statusProvider.run(),
   ];
-  const fenceLoops = [lease.admitReaders(), decisions.run(stopFencing.signal)];
+  // Clients depend on these, so they go on until a successor has taken over.
+  const fenceLoops = [
+    localMember.watch(stopFencing.signal),
+    lease.admitReaders(),
+    decisions.run(stopFencing.signal),
+  ];
   stack.defer(async () => {
     stop.abort();
     stopFencing.abort();
@@ -273,13 +276,8 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
         term.stop(true),
         actions.idle(),
         ...loops,
-        store[Symbol.asyncDispose](),
         resources.storeFilter[Symbol.asyncDispose](),
       ]);
-      // Readers and health checks depend on this observation until the next agent has one.
-      const isObserved = () => poller.pollNow().then(() => poller.observed().kind === "known");
-      await waitUntil(isObserved, { clock, intervalMs: OBSERVE_AGAIN_MS, timeoutMs: LAST_OBSERVATION_MS });
-      const { holder, expiryWait } = decisions.state();
       const remains = ownedStack.move();
       return {
         storeProcess: await storeMember.detach(),
@@ -288,8 +286,8 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
           frontendProcess: (await frontend?.detach()) ?? null,
           resources: { ...processResources, owner: processStack.move() },
           retired: {
-            hasClients: holder.kind !== "none" || lease.acceptsReaders() === true,
-            expiryWait,
+            hasClients: () => decisions.state().holder.kind === "holding" || lease.acceptsReaders() === true,
+            expiryWait: decisions.state().expiryWait,
             report: statusProvider.report,
             closeApi: () => api.disposeAsync(),
             async releaseFence() {

@@ -61,7 +61,7 @@ async function expectApplied(stage: Stage, applying: Promise<number>): Promise<v
   assert.equal(await applying, 0, stage.operator.lastError());
 }
 
-/** Kills an agent during a step that the seed chooses, and runs the command a second time. Both must succeed. */
+/** Kills an agent during a step that the seed chooses, and runs the command a second time, which must succeed. */
 async function applyDisturbed(stage: Stage, text: string): Promise<void> {
   const { cluster, operator, fail, sleep } = stage;
   const { random } = cluster.world;
@@ -73,7 +73,8 @@ async function applyDisturbed(stage: Stage, text: string): Promise<void> {
   await sleep(random.below(random.pick([1, 300])));
   const responsible = runningOperation(stage)?.steps[index]?.site;
   fail("killed agent", random.pick([responsible ?? "paris", random.pick(cluster.sites).name]))();
-  await expectApplied(stage, applying);
+  // If the agent that took the request is killed before it responds, the command cannot know the outcome.
+  if ((await applying) !== 0) assert.match(operator.lastError(), /^OUTCOME_UNKNOWN the request was sent/);
   await sleep(5_000);
   await expectApplied(stage, operator.apply(text));
 }
@@ -141,6 +142,32 @@ export const APPLY_INCIDENTS = {
       await applySmoothly(stage, withObjective, 0);
       await applySmoothly(stage, withLongerLease(stage), 200);
       await applySmoothly(stage, stage.cluster.scenario.planText, 200);
+    },
+  },
+  "plan-applied-on-slow-servers": {
+    ...THREE_SITES,
+    seedCount: 2,
+    async play(stage) {
+      for (const site of stage.cluster.sites) site.slowStartMs = 12_000;
+      await applySmoothly(stage, withLongerLease(stage), 200);
+      for (const site of stage.cluster.sites) delete site.slowStartMs;
+    },
+  },
+  "primary-lost-while-agent-is-replaced": {
+    ...THREE_SITES,
+    seedCount: 3,
+    async play(stage) {
+      const { cluster, operator } = stage;
+      const slow = cluster.world.random.pick(cluster.sites);
+      slow.slowStartMs = 4_000;
+      const applying = operator.apply(withLongerLease(stage));
+      await stage.until(() => recordAt(slow).revision === 1);
+      await stage.sleep(cluster.world.random.below(8_000));
+      delete slow.slowStartMs;
+      const heal = stage.fail("isolation", "paris");
+      await stage.reach(/^fence-opened/);
+      heal();
+      await expectApplied(stage, applying);
     },
   },
   "tolerance-applied-smoothly": {

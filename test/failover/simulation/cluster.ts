@@ -6,7 +6,7 @@ import { siteAddress } from "../../../src/core/plan/site-address.ts";
 import { type FailoverAgent, startFailoverAgent } from "../../../src/failover/agent/failover-agent.ts";
 import { startWitnessAgent, type WitnessAgent } from "../../../src/failover/agent/witness-agent.ts";
 import { withHost } from "../../../src/failover/host.ts";
-import type { StoreSwap } from "../../../src/failover/store/contract.ts";
+import type { ConsensusStore, StoreSwap } from "../../../src/failover/store/contract.ts";
 import { withEtcdConnector } from "../../../src/platform/protocols/etcd/client.ts";
 import { withClock } from "../../../src/platform/runtime/clock.ts";
 import type { Log } from "../../../src/platform/runtime/log.ts";
@@ -45,6 +45,8 @@ export interface Site {
   isAgentStopping: boolean;
   /** The machine has been installed for a cluster that may not know it. */
   isNew?: boolean;
+  /** As on an overloaded server: a new agent takes this long to start, and as long again to read the store. */
+  slowStartMs?: number;
   /** Until the returned function is called, the machine is off. */
   powerOff(): () => void;
 }
@@ -135,6 +137,8 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
     const current = planFile.current().plan as Scenario["plan"];
     const caller = { process, network };
     const installed = { version: "1.0.0", programs: {}, source: "simulation" };
+    const { slowStartMs } = site;
+    const readsAtMs = process.clock.nowMs() + 2 * (slowStartMs ?? 0);
     const options = {
       plan: current,
       planFile,
@@ -143,8 +147,18 @@ export function startCluster(world: World, scenario: Scenario, observer: Cluster
       dataDirectory: DATA_DIRECTORY,
       storeEngine: simulatedStoreEngine(caller, current.sites.length, isAddedSite),
       storeInstalled: { ...installed, engine: "etcd" },
-      openStore: (address: string) => openSimulatedStore(caller, address),
-      startStoreFilter: async () => ({ problems: () => [], [Symbol.asyncDispose]: async () => {} }),
+      openStore(address: string): ConsensusStore {
+        const store = openSimulatedStore(caller, address);
+        const read: ConsensusStore["read"] = async (query, signal) => {
+          await process.clock.sleep(Math.max(0, readsAtMs - process.clock.nowMs()), signal);
+          return await store.read(query, signal);
+        };
+        return slowStartMs === undefined ? store : { ...store, read };
+      },
+      async startStoreFilter() {
+        if (slowStartMs !== undefined) await process.clock.sleep(slowStartMs);
+        return { problems: () => [], [Symbol.asyncDispose]: async () => {} };
+      },
       tokenFileOverride: "/token",
       clock: process.clock,
       log: tracingLog(world, site.name),

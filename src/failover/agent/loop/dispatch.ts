@@ -69,7 +69,8 @@ export function actionDispatcher(
         actions.offer(action);
         return;
       case "swap":
-        void swap(action.swap);
+        // A retired agent still follows the store, but only its successor acts on it.
+        if (!signal.aborted) void swap(action.swap);
         return;
       default:
         action satisfies never;

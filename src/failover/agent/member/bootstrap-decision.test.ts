@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import {
   type BootstrapInputs,
@@ -12,7 +12,7 @@ import {
 import { testClusterView } from "../../state-machine/test-records.ts";
 
 const empty = testClusterView(5);
-const first = firstEpochRecords("a", 1, DEFAULT_LEASE_TIMINGS);
+const first = firstEpochRecords("a", 1, BASE_LEASE_TIMINGS);
 const held = (view: Partial<NonNullable<ClusterView["epoch"]>["value"]>): ClusterView => {
   assert.ok(first.epoch !== undefined);
   return { ...empty, epoch: { value: { ...first.epoch, ...view }, revision: 6 } };

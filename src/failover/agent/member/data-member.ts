@@ -57,7 +57,7 @@ export interface DataMember extends AsyncDisposable {
   onExit(callback: (exit: SupervisedExit, wasStopped: boolean, restartReason: string | null) => void): void;
   /** Stops the engine until `start` is called. It is killed if it does not shut down cleanly within `graceMs`. */
   stop(graceMs: number): Promise<void>;
-  /** Ends the supervision, and returns the process, which keeps running. */
+  /** Ends the supervision, and returns the process. It can still be observed, but is never stopped or restarted from here. */
   detach(): Promise<SupervisedProcess | null>;
 }
 
@@ -84,6 +84,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   let wake = Promise.withResolvers<void>();
   let running: SupervisedProcess | null = options.inherited ?? (await launcher.attach());
   const detached = Promise.withResolvers<null>();
+  let isDetached = false;
   let processIdentity = running === null ? null : await identifyProcess(running.pid);
   const exitCallbacks: Parameters<DataMember["onExit"]>[0][] = [];
   let restartReason: string | null = null;
@@ -141,6 +142,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
   }
   const supervision = supervise();
   async function shutDownCleanly(child: SupervisedProcess, graceMs: number): Promise<void> {
+    if (isDetached) return;
     const exited = new AbortController();
     void child.exited.then(() => exited.abort());
     const timeoutSignal = abortAfter(graceMs);
@@ -221,13 +223,12 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       await shutDownCleanly(child, graceMs);
     },
     async detach() {
+      isDetached = true;
       stopController.abort();
       detached.resolve(null);
       wakeUp();
       await supervision;
-      const process = asInherited(running);
-      running = null;
-      return process;
+      return asInherited(running);
     },
     async [Symbol.asyncDispose]() {
       stopController.abort();

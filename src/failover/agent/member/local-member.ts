@@ -39,6 +39,8 @@ export interface LocalMember {
   problem(): string | null;
   readonly switchoverDelayReason: LimitSync["switchoverDelayReason"];
   run(): Promise<unknown>;
+  /** Polls the member and runs the test commits, on which the lease depends. */
+  watch(signal: AbortSignal): Promise<unknown>;
 }
 
 /** The poll interval if `whenBehind` enforces the RPO objective. */
@@ -149,11 +151,11 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
       Promise.all([
         fetchPassword(),
         bootstrap.run(),
-        poller.run(signal),
-        runCommitProbes({ member, decisions, clock, signal }),
         logIntegrity.run({ observeSource: actions.observeSource, nextObservation: poller.nextObservation }),
         maintenance.run(),
         limitSync.run(),
       ]),
+    watch: (until) =>
+      Promise.all([poller.run(until), runCommitProbes({ member, decisions, clock, signal: until })]),
   };
 }

@@ -28,6 +28,7 @@ type Perform = (
 ) => Promise<OperationStepOutcome>;
 
 const STEP_MS = 60_000;
+const AGENT_RESTART_MS = 10_000;
 /** A switchover, or a clean shutdown. */
 const LONG_STEP_MS = 180_000;
 
@@ -43,9 +44,10 @@ const validate: Perform = async (options, { request, rollout }) => {
     return { refused: "the site has no data yet; wait until it has been cloned" };
   const known = siteIdentities(planFollower.running().plan);
   const unknownSites = siteIdentities(target).filter((site) => !includesSite(known, site));
+  const notInstalled = () => firstOf(unknownSites.map((site) => notInstalledReason(options, site)));
   return resultOf(
     planChangeRefusal(planFollower.running().plan, target) ??
-      (await firstOf(unknownSites.map((site) => notInstalledReason(options, site)))),
+      (await waitUntilClear(options, AGENT_RESTART_MS, notInstalled)),
     null,
   );
 };
@@ -164,7 +166,7 @@ const admit: Perform = async (options, { rollout }) => {
 };
 
 /** Waits for the sites that have no steps of their own: witnesses and new sites. */
-const join: Perform = async (options, { rollout }) => {
+const join: Perform = async (options, { rollout, primary: formerPrimary }) => {
   const { plan } = options.planFollower.running();
   const notes = new Map<string, string>();
   const sites = siteIdentities(plan);
@@ -198,6 +200,9 @@ const join: Perform = async (options, { rollout }) => {
       reasons.push(`the consensus store has not given ${listOf(rollout.added)} a vote: check the firewalls`);
     return reasons.find(Boolean) ?? (reasons.includes("") ? "" : null);
   });
+  const primary = servingPrimary(options.decisions);
+  if (primary !== formerPrimary && rollout.primaries.includes(formerPrimary))
+    notes.set("", `${formerPrimary} has ceased to be the primary meanwhile: 'outlast history' says why`);
   return resultOf(obstacle || null, [...notes.values()].join("; ") || null);
 };
 

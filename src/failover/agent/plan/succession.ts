@@ -1,7 +1,7 @@
 // Replaces an agent by one with another plan, in the same process (docs/adr/0097-applying-a-plan.md). The database, the store
 // member, the front-end and the fence stay as they are.
 //
-//   old agent   all services ──retire──► only renews the lease, admits readers and answers requests ──► gone
+//   old agent   all services ──retire──► only observes, renews the lease, admits readers and reports ──► gone
 //   new agent                    starts, reads the store and the database ──first use of the fence──► all services
 //
 // Invariant: only one agent uses the fence at a time, and the kernel's timings change between the two.
@@ -25,7 +25,7 @@ export interface ProcessResources {
 /** The part of a retired agent that still runs. */
 export interface RetiredAgent extends AsyncDisposable {
   /** Whether clients depend on its use of the fence. */
-  readonly hasClients: boolean;
+  hasClients(): boolean;
   /** The wait for the previous epoch's lease, which must not start again. */
   readonly expiryWait: FailoverState["expiryWait"];
   report(): SiteHealthReport;
@@ -54,8 +54,6 @@ export interface FenceLoan {
   readonly fence: Fence;
   /** Whether this agent has begun to change the fence, which ends its predecessor's use of it. */
   readonly isAcquired: () => boolean;
-  /** How long clients outlast the last renewal. */
-  readonly holdMs: number;
   /** Refuses all further changes, and resolves when none is in progress. */
   revoke(): Promise<void>;
 }
@@ -110,7 +108,6 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
       endReads: guarded(fence.endReads),
     },
     isAcquired: () => isAcquired,
-    holdMs: timings.holdMs ?? timings.fenceMs,
     async revoke() {
       isRevoked = true;
       await Promise.allSettled(changes);
@@ -118,8 +115,8 @@ export function lendFence(fence: Fence, timings: FenceTimings, retired: RetiredA
   };
 }
 
-/** Longer than a retired primary keeps renewing its lease without a test commit. */
-const ACQUIRE_MAX_MS = 5_000;
+/** The retired agent serves the clients meanwhile, but accepts no request. */
+const ACQUIRE_MAX_MS = 60_000;
 const CATCH_UP_MAX_MS = 1_000;
 const POLL_MS = 20;
 
@@ -134,8 +131,10 @@ export async function succeed(
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const polling = { clock, signal, intervalMs: POLL_MS };
-  if (retired.hasClients)
-    await waitUntil(loan.isAcquired, { ...polling, timeoutMs: ACQUIRE_MAX_MS + loan.holdMs });
+  await waitUntil(() => loan.isAcquired() || !retired.hasClients(), {
+    ...polling,
+    timeoutMs: ACQUIRE_MAX_MS,
+  });
   // No renewal of this agent has begun an epoch, so the old agent's must not stay.
   if (!loan.isAcquired()) await loan.fence.close();
   const { ableToCommit, ableToRead } = retired.report();
