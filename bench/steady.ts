@@ -7,7 +7,7 @@
 // `links` runs in a lab with 5 % packet loss and 5 ms of jitter. `busy+links` runs both at once, each with its own
 // workload, which is harder. `--resume`: kinds in FILE are not run again, and each finished kind is appended.
 import { parseArgs } from "node:util";
-import { DEFAULT_LEASE_TIMINGS } from "../src/core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../src/core/failover/lease-timings.ts";
 import { loadPlan } from "../src/plan/load.ts";
 import { runRig } from "../test/support/rig/run-rig.ts";
 import type { ContentionLine } from "../test/failover/rigs/contention-rig.ts";
@@ -60,7 +60,7 @@ await report(
       `${line.kind}: the oldest lease that the primary's agent told of`,
       [line.oldestLeaseMs],
       line.oldestLeaseMs,
-      DEFAULT_LEASE_TIMINGS.fenceMs,
+      BASE_LEASE_TIMINGS.fenceMs,
     ),
     reported(`${line.kind}: elections of the store's leader`, line.elections, ""),
   ]),

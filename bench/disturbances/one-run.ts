@@ -79,5 +79,8 @@ export async function* measureRun(run: number, wanted: readonly WantedRow[]): As
         .map(({ system, cluster }) => measure(cluster, system, row, run).catch(discard(system))),
     );
     yield* results.filter((each) => each !== null);
+    // A cluster's recovery from a failover is not what the next row measures.
+    for (const result of results)
+      if (result !== null && "failovers" in result && result.failovers > 0) await stopCluster(result.system);
   }
 }

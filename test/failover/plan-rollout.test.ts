@@ -97,6 +97,13 @@ test("a change of settings goes to the sites that respond, and resets no connect
   assert.deepEqual("effects" in planned && planned.effects, ["no connection is reset"]);
 });
 
+test("a change of the tolerance is among the effects", () => {
+  const planned = decide(planOf("abc", { tolerance: "1s" }), planOf("abc", { tolerance: "2s" }));
+  assert.deepEqual("effects" in planned && planned.effects.slice(1), [
+    "a failover begins after the primary has been silent for 2s, instead of 1s",
+  ]);
+});
+
 test("the primary renews its lease less often only after the standbys have learnt to wait", () => {
   const slow = planOf("abc", { lease: { ticket: "4s", fence: "6s", renewal: "2s", silence: "7s" } });
   assert.match(stepsOf(decide(planOf("abc"), slow)), /adopt b, adopt c, adopt a/);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import {
-  DEFAULT_LEASE_TIMINGS,
+  BASE_LEASE_TIMINGS,
   leaseDurationMs,
   leaseTimingProblems,
 } from "../../src/core/failover/lease-timings.ts";
@@ -34,7 +34,7 @@ test("with the shortest tolerance, the examples with near sites have the fixed t
     const parsed = parsePlan(readFileSync(file, "utf8"), file);
     assert.ok("plan" in parsed, file);
     assert.deepEqual(planDelay(parsed.plan), {}, file);
-    assert.deepEqual(planLeaseTimings(withShortestTolerance(parsed.plan)), DEFAULT_LEASE_TIMINGS, file);
+    assert.deepEqual(planLeaseTimings(withShortestTolerance(parsed.plan)), BASE_LEASE_TIMINGS, file);
   }
 });
 

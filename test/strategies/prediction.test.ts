@@ -11,7 +11,7 @@ import { slowLink } from "../../src/verify/sites/lab/faults/degrade.ts";
 import { loseSite } from "../../src/verify/sites/lab/faults/lose-site.ts";
 import { powerLossAll } from "../../src/verify/sites/lab/faults/power-loss.ts";
 import { killMember } from "../../src/verify/sites/lab/faults/processes.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../src/core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../src/core/failover/lease-timings.ts";
 import { withShortestTolerance } from "../support/shortest-tolerance.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -109,7 +109,7 @@ test("without automatic failover, a drill predicts no RTO for losing the primary
 
 test("a failover costs the longer of fencing, and detection plus promotion", async () => {
   assert.equal(await predictedMs(replicated, loseSite, "paris"), routed + reconnect);
-  const tolerant = withStrategy(replicated, { toleranceMs: 2_000, lease: DEFAULT_LEASE_TIMINGS });
+  const tolerant = withStrategy(replicated, { toleranceMs: 2_000, lease: BASE_LEASE_TIMINGS });
   assert.equal(await predictedMs(tolerant, loseSite, "paris"), routed - 950 + 2_100 + 170 + reconnect);
 });
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { LeaseTimings } from "./epoch-records.ts";
 import {
   fenceHoldMs,
-  DEFAULT_LEASE_TIMINGS,
+  BASE_LEASE_TIMINGS,
   leaseTimingsOf,
   SHORTEST_LEASE_TIMINGS,
   silenceTimeoutMs,
@@ -11,7 +11,7 @@ import {
 } from "./lease-timings.ts";
 
 test("the default timings are valid on a shared disk, and the shortest only on a dedicated one", () => {
-  assert.deepEqual(leaseTimingProblems(DEFAULT_LEASE_TIMINGS, false), []);
+  assert.deepEqual(leaseTimingProblems(BASE_LEASE_TIMINGS, false), []);
   assert.deepEqual(leaseTimingProblems(SHORTEST_LEASE_TIMINGS, true), []);
   assert.notDeepEqual(leaseTimingProblems(SHORTEST_LEASE_TIMINGS, false), []);
   for (const name of ["ticketMs", "fenceMs", "renewalMs", "silenceMs"] as const)
@@ -24,7 +24,7 @@ test("the default timings are valid on a shared disk, and the shortest only on a
 
 test("unsafe or unstable timings are reported", () => {
   const named = (wrong: Partial<LeaseTimings>) =>
-    leaseTimingProblems({ ...DEFAULT_LEASE_TIMINGS, ...wrong }, true).join();
+    leaseTimingProblems({ ...BASE_LEASE_TIMINGS, ...wrong }, true).join();
   assert.match(named({ ticketMs: 150 }), /ticket is 150/);
   assert.match(named({ fenceMs: 200 }), /fence is 200/);
   assert.match(named({ marginMs: 5 }), /margin is 5 ms, but must be at least 21/);
@@ -34,13 +34,13 @@ test("unsafe or unstable timings are reported", () => {
 });
 
 test("a tolerance lengthens the silence and the hold, and never the lease", () => {
-  assert.deepEqual(leaseTimingsOf({}), DEFAULT_LEASE_TIMINGS);
-  assert.deepEqual(leaseTimingsOf({ toleranceMs: 500 }), DEFAULT_LEASE_TIMINGS);
+  assert.deepEqual(leaseTimingsOf({}), BASE_LEASE_TIMINGS);
+  assert.deepEqual(leaseTimingsOf({ toleranceMs: 500 }), BASE_LEASE_TIMINGS);
   for (const toleranceMs of [501, 1_000, 5_000, 60_000]) {
     const timings = leaseTimingsOf({ toleranceMs });
     assert.deepEqual(timings, {
-      ...DEFAULT_LEASE_TIMINGS,
-      silenceMs: toleranceMs + DEFAULT_LEASE_TIMINGS.renewalMs,
+      ...BASE_LEASE_TIMINGS,
+      silenceMs: toleranceMs + BASE_LEASE_TIMINGS.renewalMs,
     });
     assert.deepEqual(leaseTimingProblems(timings, false), []);
     assert.ok(fenceHoldMs(timings) > timings.silenceMs);
@@ -49,7 +49,7 @@ test("a tolerance lengthens the silence and the hold, and never the lease", () =
 
 test("a long silence is accepted, and a failover's leader has time for three renewals", () => {
   const lease = {
-    ...DEFAULT_LEASE_TIMINGS,
+    ...BASE_LEASE_TIMINGS,
     ticketMs: 4_000,
     fenceMs: 6_000,
     renewalMs: 1_500,

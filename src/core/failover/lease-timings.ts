@@ -5,7 +5,7 @@ import type { LeaseRecord, LeaseTimings } from "./epoch-records.ts";
 import type { Plan, Strategy } from "../plan/plan.ts";
 
 /** The timings of the shortest tolerance, and the defaults of the keys in `spec.strategy.lease`. */
-export const DEFAULT_LEASE_TIMINGS: LeaseTimings = {
+export const BASE_LEASE_TIMINGS: LeaseTimings = {
   ticketMs: 400,
   fenceMs: 600,
   marginMs: 50,
@@ -18,7 +18,7 @@ export const DEFAULT_LEASE_TIMINGS: LeaseTimings = {
 
 /** The shortest timings, allowed only if the store has a dedicated disk. */
 export const SHORTEST_LEASE_TIMINGS: LeaseTimings = {
-  ...DEFAULT_LEASE_TIMINGS,
+  ...BASE_LEASE_TIMINGS,
   ticketMs: 200,
   fenceMs: 250,
   marginMs: 25,
@@ -53,12 +53,12 @@ const LONGEST_LEASE = { ticketMs: 1_500, fenceMs: 4_000, renewalMs: 400, retryMs
 export function lengthenedLease(growthMs: number): LeaseTimings {
   const share = Math.min(
     1,
-    growthMs / (leaseDurationMs(LONGEST_LEASE) - leaseDurationMs(DEFAULT_LEASE_TIMINGS)),
+    growthMs / (leaseDurationMs(LONGEST_LEASE) - leaseDurationMs(BASE_LEASE_TIMINGS)),
   );
   const grown = (key: keyof typeof LONGEST_LEASE): number =>
-    DEFAULT_LEASE_TIMINGS[key] + Math.floor(share * (LONGEST_LEASE[key] - DEFAULT_LEASE_TIMINGS[key]));
+    BASE_LEASE_TIMINGS[key] + Math.floor(share * (LONGEST_LEASE[key] - BASE_LEASE_TIMINGS[key]));
   return {
-    ...DEFAULT_LEASE_TIMINGS,
+    ...BASE_LEASE_TIMINGS,
     ticketMs: grown("ticketMs"),
     fenceMs: grown("fenceMs"),
     renewalMs: grown("renewalMs"),
@@ -74,7 +74,7 @@ const threeRenewalsMs = ({ renewalMs, retryMs }: LeaseTimings): number => renewa
  * and the links. A stall can begin just before a renewal is due, so silence = tolerance + renewal.
  */
 export function leaseTimingsOf({
-  lease = DEFAULT_LEASE_TIMINGS,
+  lease = BASE_LEASE_TIMINGS,
   toleranceMs,
 }: Pick<Strategy, "lease" | "toleranceMs">): LeaseTimings {
   const minimumMs = threeRenewalsMs(lease);

@@ -3,7 +3,7 @@
 import { longestRoundTripMs, type Plan } from "../plan/plan.ts";
 import type { PlanPath } from "../plan/violation.ts";
 import { formatDurationMs as show } from "../text/units.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseDurationMs, SHORTEST_LEASE_TIMINGS } from "./lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseDurationMs, SHORTEST_LEASE_TIMINGS } from "./lease-timings.ts";
 import {
   healthTimingFor,
   LEASE_ROUND_TRIPS,
@@ -34,7 +34,7 @@ function leaseProblems(plan: Plan, excessMs: number): LinkProblem[] {
   const { strategy } = plan;
   const timings = planLeaseTimings(plan);
   const links = `links of ${show(longestRoundTripMs(plan))}`;
-  const grown = (key: keyof typeof LEASE_ROUND_TRIPS, lease = DEFAULT_LEASE_TIMINGS): number =>
+  const grown = (key: keyof typeof LEASE_ROUND_TRIPS, lease = BASE_LEASE_TIMINGS): number =>
     lease[key] + LEASE_ROUND_TRIPS[key] * excessMs;
   const minimums = {
     ticketMs: grown("ticketMs", SHORTEST_LEASE_TIMINGS),

@@ -6,7 +6,7 @@
 import { type HealthTiming, longestRoundTripMs, type Plan } from "../plan/plan.ts";
 import type { LeaseTimings } from "./epoch-records.ts";
 import {
-  DEFAULT_LEASE_TIMINGS,
+  BASE_LEASE_TIMINGS,
   leaseDurationMs,
   leaseTimingsOf,
   lengthenedLease,
@@ -94,7 +94,7 @@ const failoverRpoMs = ({ objectives }: LeasePlan): number =>
 /** An isolated asynchronous primary acknowledges writes until its lease ends, so the lease may take only half of the RPO. */
 const affordableGrowthMs = (plan: LeasePlan): number =>
   plan.strategy.acknowledgements === 0
-    ? Math.max(0, failoverRpoMs(plan) / 2 - leaseDurationMs(DEFAULT_LEASE_TIMINGS))
+    ? Math.max(0, failoverRpoMs(plan) / 2 - leaseDurationMs(BASE_LEASE_TIMINGS))
     : Infinity;
 
 /** The lease that the links need. */
@@ -107,7 +107,7 @@ function linkLease(plan: LeasePlan, excessMs: number): LeaseTimings {
       ? excessMs
       : Math.min(excessMs, Math.floor(affordableMs / (ticketMs + fenceMs)));
   const spareMs = Math.max(0, Math.floor(affordableMs - (ticketMs + fenceMs) * coveredMs));
-  const lease = DEFAULT_LEASE_TIMINGS;
+  const lease = BASE_LEASE_TIMINGS;
   return {
     ...lease,
     ticketMs: lease.ticketMs + ticketMs * coveredMs,
@@ -136,7 +136,7 @@ function defaultLease(plan: LeasePlan, excessMs: number): LeaseTimings {
   );
   return {
     ...tolerated,
-    ticketMs: tolerated.ticketMs + needed.ticketMs - DEFAULT_LEASE_TIMINGS.ticketMs,
+    ticketMs: tolerated.ticketMs + needed.ticketMs - BASE_LEASE_TIMINGS.ticketMs,
     fenceMs: Math.max(tolerated.fenceMs, needed.fenceMs),
     silenceMs: needed.silenceMs,
   };
@@ -162,7 +162,7 @@ export function planLeaseTimings(plan: LeasePlan): LeaseTimings {
   };
   if (toleranceMs === undefined) return timings;
   const toleratedMs = linkTimeoutMs(nearSilenceMs, "renewal", timings);
-  return { ...timings, silenceMs: Math.max(toleratedMs, DEFAULT_LEASE_TIMINGS.silenceMs + growthMs) };
+  return { ...timings, silenceMs: Math.max(toleratedMs, BASE_LEASE_TIMINGS.silenceMs + growthMs) };
 }
 
 /** A health check connects and sends its request. To a distant site, the TLS handshake no longer fits into the slack. */

@@ -6,6 +6,7 @@
 import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { done, type Outcome } from "../../core/outcome.ts";
+import { formatPlural } from "../../core/text/quantities.ts";
 import { orDiskFailure } from "../../platform/runtime/files/disk-failure.ts";
 import {
   makeDirectory,
@@ -37,6 +38,13 @@ export interface LogExtract {
 }
 
 export const rawLogDirectory = (reportFile: string): string => `${reportFile.replace(/\.txt$/, "")}.raw`;
+
+/** If `isComplete` is false, the member may have had more. */
+export function describeSaved(count: number, isComplete: boolean, reportFile: string): string {
+  const transactions = formatPlural(count, "divergent transaction");
+  if (isComplete) return `${transactions} saved to ${reportFile}`;
+  return count === 0 ? `a report saved to ${reportFile}` : `at least ${transactions}, saved to ${reportFile}`;
+}
 
 export async function removeDivergentWrites(reportFile: string): Promise<void> {
   await removeTree(reportFile);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { agentStatusSchema } from "../../core/api/agent.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import { agentSamples } from "./api/metrics.ts";
 import { firstEpochRecords } from "./member/bootstrap-decision.ts";
 import {
@@ -13,7 +13,7 @@ import {
 } from "./witness-status.ts";
 import { testClusterView } from "../state-machine/test-records.ts";
 
-const { lease, epoch, opened: synchronousSet } = firstEpochRecords("paris", 1, DEFAULT_LEASE_TIMINGS);
+const { lease, epoch, opened: synchronousSet } = firstEpochRecords("paris", 1, BASE_LEASE_TIMINGS);
 assert.ok(lease !== undefined && epoch !== undefined && synchronousSet !== undefined);
 const view = (revision: number, leaseRevision: number, storeId = "s") =>
   testClusterView(revision, {

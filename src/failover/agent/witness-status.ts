@@ -3,7 +3,7 @@ import type { AgentStatus } from "../../core/api/agent.ts";
 import type { ForcedRecovery } from "../../core/api/agent-workflows.ts";
 import type { SiteHealthReport } from "../../core/routing/health.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseDurationMs } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseDurationMs } from "../../core/failover/lease-timings.ts";
 import type { ClusterView } from "../state-machine/cluster-view.ts";
 import type { ConsensusMemberStatus } from "./member/consensus-member.ts";
 import { ageSinceMs, epochStatusOf, storeMemberStatus } from "./loop/status.ts";
@@ -54,7 +54,7 @@ export function witnessStatus(observations: WitnessObservations): AgentStatus {
     recovery: {
       primaryship: epochStatusOf(witnessView.view),
       leaseAgeMs: ageSinceMs(nowMs, witnessView.leaseSeenAtMs),
-      leaseLifeMs: leaseDurationMs(witnessView.view?.lease?.value ?? DEFAULT_LEASE_TIMINGS),
+      leaseLifeMs: leaseDurationMs(witnessView.view?.lease?.value ?? BASE_LEASE_TIMINGS),
       fenceOpenFor: null,
       fenceLeavesOpen: [],
       role: "witness",

@@ -56,26 +56,34 @@ export async function fetchHistory(
   return { toldBy: sourceSite, drainsFrom: drains.sources, items };
 }
 
-/** Returns the history from the first agent that responds, or null if the workload has no primary and so keeps none. */
+/** Returns the history from the first of the plan's agents that gives it, or null if the workload has no primary and so keeps none. */
 export async function fetchFailoverHistory(
   plan: Plan,
   via: string | undefined,
   signal: AbortSignal,
 ): Promise<z.infer<typeof agentHistorySchema> | null> {
-  const reasons: string[] = [];
-  for (const site of plan.sites.filter(({ name }) => via === undefined || name === via)) {
-    const url = agentUrl(site) + AGENT_ROUTES.history.path;
+  const answered = new AbortController();
+  const deadline = AbortSignal.any([signal, answered.signal, abortAfter(CALL_TIMEOUT_MS)]);
+  /** Returns the reason if the agent gives no history. */
+  async function ask(name: string, baseUrl: string) {
     try {
-      const { status, body } = await currentHost().requestJson(
-        url,
-        AbortSignal.any([signal, abortAfter(CALL_TIMEOUT_MS)]),
-      );
+      const { status, body } = await currentHost().requestJson(baseUrl + AGENT_ROUTES.history.path, deadline);
       if (status === 200) return agentHistorySchema.parse(body);
-      if (status === 404) return null;
-      reasons.push(`${site.name} returned HTTP ${status}`);
+      return status === 404 ? null : `${name} returned HTTP ${status}`;
     } catch (cause) {
-      reasons.push(`${site.name}: ${requestErrorMessage(cause)}`);
+      return `${name}: ${requestErrorMessage(cause)}`;
     }
+  }
+  const sites = plan.sites.filter(({ name }) => via === undefined || name === via);
+  const reasons: string[] = [];
+  // All are asked at once, so that silent sites cost one timeout together.
+  for (const asking of sites.map((site) => ask(site.name, agentUrl(site)))) {
+    const answer = await asking;
+    if (typeof answer !== "string") {
+      answered.abort();
+      return answer;
+    }
+    reasons.push(answer);
   }
   throw new OutlastError({
     code: "NO_HISTORY",

@@ -1,7 +1,7 @@
 // Removes the fence's rules and routes, and the store's filter, when a site is decommissioned. An agent that exits leaves its fence in place,
 // closed.
 import { isFencedEngineAddress } from "../../core/plan/site-address.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import { orThrow } from "../../core/outcome.ts";
 import { localAddresses } from "../../platform/runtime/local-addresses.ts";
 import { buildFenceSpec } from "./build-spec.ts";
@@ -34,7 +34,7 @@ export async function removeSiteFence(
       engineAddress,
       peers: [],
       ports: { readWrite: 1, readOnly: 2, replication: 3 },
-      timings: DEFAULT_LEASE_TIMINGS,
+      timings: BASE_LEASE_TIMINGS,
       engineUser: null,
     });
     await removeKernelFence(tools, { ...spec, dataDirectory }, signal);

@@ -4,7 +4,7 @@ import type { EpochRecord, LeaseRecord, SynchronousSet } from "../../core/failov
 import { newWorkflow, type WorkflowRecord } from "./workflows/advance.ts";
 import { AUTOMATIC_REQUESTER } from "./workflows/steps.ts";
 import { decideFailover, mayOpenFence } from "./decide.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
 import { LAST_RESORT_WAIT_MS } from "./name-primary.ts";
 import { RESTARTED_PRIMARY_WAIT_MS } from "./restarted-primary.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
@@ -18,7 +18,7 @@ import {
 import type { ClusterView } from "./cluster-view.ts";
 import { testLease } from "./test-records.ts";
 
-const { silenceMs, stuckMs } = DEFAULT_LEASE_TIMINGS;
+const { silenceMs, stuckMs } = BASE_LEASE_TIMINGS;
 const SITES = ["paris", "frankfurt", "london"];
 const standby: MemberReport = {
   role: "standby",
@@ -37,7 +37,7 @@ const site = (name: string, member: MemberReport = standby, more = {}): Failover
   initialFailoverState(
     name,
     {
-      timings: DEFAULT_LEASE_TIMINGS,
+      timings: BASE_LEASE_TIMINGS,
       candidateSites: SITES,
       acknowledgements: 1,
       whenReplicaLost: "block",

@@ -12,7 +12,7 @@
 // Until an epoch is opened, its leader (the coordinator, then the named primary) holds the lease, so one timeout
 // detects the failure of either. All agents act on the same record, so any survivor can continue the failover.
 import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS, stallGraceMs } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, stallGraceMs } from "../../core/failover/lease-timings.ts";
 import { recordFailoverWait } from "./failover-waits.ts";
 import { recordGrant } from "./grants.ts";
 import { recordSurvivingPrimary } from "./restarted-primary.ts";
@@ -264,7 +264,7 @@ function skipStallTolerance(state: FailoverState): FailoverState {
     member.role === "standby" && member.promotedEpoch === null && holder.kind === "none";
   const hasEnded = hasEndedOwnLease(state);
   const skippableMs =
-    settings.timings.silenceMs - (hasEnded ? DEFAULT_LEASE_TIMINGS.silenceMs : KNOWN_DOWN_TIMEOUT_MS);
+    settings.timings.silenceMs - (hasEnded ? BASE_LEASE_TIMINGS.silenceMs : KNOWN_DOWN_TIMEOUT_MS);
   if (skippableMs <= 0 || leaseSighting === null || epochRecord?.phase !== "opened") return state;
   const isReleased = view?.lease?.value.releasedTo != null;
   if (!isReleased && !hasEnded && !(hasRestartedAsStandby && epochRecord.primary === site)) return state;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import { type MemberLogEnd, logsNeededForRebuild, rebuildEpochFromLogs } from "./epoch-from-logs.ts";
 
 const settings = {
   candidateSites: ["paris", "frankfurt", "london"],
   acknowledgements: 1,
   whenReplicaLost: "block",
-  timings: DEFAULT_LEASE_TIMINGS,
+  timings: BASE_LEASE_TIMINGS,
 } as const;
 const log = (site: string, epoch: number, position: number, sealedEpoch = epoch): MemberLogEnd => ({
   site,

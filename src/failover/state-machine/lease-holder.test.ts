@@ -8,13 +8,13 @@ import {
   tickLeaseHolder,
   startHolding,
 } from "./lease-holder.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
 import { testLease } from "./test-records.ts";
 
 const context = (nowMs: number, nextNonce: number, mayOpenFence = true): LeaseHolderContext => ({
   site: "paris",
-  timings: DEFAULT_LEASE_TIMINGS,
+  timings: BASE_LEASE_TIMINGS,
   rules: SAFETY_RULES,
   nowMs,
   mayOpenFence,

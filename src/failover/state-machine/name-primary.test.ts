@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import { decideFailover } from "./decide.ts";
 import { initialFailoverState, type MemberReport } from "./site-state.ts";
 import { testClusterView, testLease } from "./test-records.ts";
@@ -24,7 +24,7 @@ function namedSites(
   reads: readonly (readonly [nowMs: number, ...sealedSites: string[]])[],
 ): (string | null)[] {
   const settings = {
-    timings: { ...DEFAULT_LEASE_TIMINGS, excessRoundTripMs },
+    timings: { ...BASE_LEASE_TIMINGS, excessRoundTripMs },
     candidateSites: ["paris", "frankfurt", "sydney"],
     acknowledgements: 0,
     whenReplicaLost: "block",

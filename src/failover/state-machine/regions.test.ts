@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { subsetsOf } from "../../../test/plan/analysis/availability-oracle.ts";
 import type { EpochRecord } from "../../core/failover/epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS, STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { desiredVoters, type SynchronousSetState } from "../agent/lease/synchronous-set-decision.ts";
 import { decideFailover } from "./decide.ts";
 import { nextTickAtMs } from "./next-tick.ts";
@@ -113,7 +113,7 @@ test("the neighbour remains a voter until the returning standby acknowledges com
   }
 });
 
-const { renewalMs } = DEFAULT_LEASE_TIMINGS;
+const { renewalMs } = BASE_LEASE_TIMINGS;
 const SEALED: MemberReport = {
   role: "standby",
   sealedEpoch: 2,
@@ -128,7 +128,7 @@ const SEALED: MemberReport = {
 /** An agent in the failover that follows the silence of paris. `step` returns what it writes to the store or sets in the engine. */
 function agentAt(site: string, whenReplicaLost: "block" | "continue", member = SEALED) {
   const settings = {
-    timings: DEFAULT_LEASE_TIMINGS,
+    timings: BASE_LEASE_TIMINGS,
     candidateSites: Object.keys(REGIONS),
     acknowledgements: 1,
   };

@@ -1,11 +1,11 @@
 // Builds the records that the unit tests of src/failover start from.
 import type { LeaseRecord } from "../../core/failover/epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import type { ReplicationView } from "../../engines/contracts/engine.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 export const TWO_SITES_MANUAL = {
-  timings: DEFAULT_LEASE_TIMINGS,
+  timings: BASE_LEASE_TIMINGS,
   candidateSites: ["paris", "london"],
   acknowledgements: 0,
   whenReplicaLost: "block",

@@ -1,6 +1,6 @@
 // Converts `spec.strategy` between its written and its parsed form.
 import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
 import type { Strategy } from "../../core/plan/plan.ts";
 import { formatDurationMs, formatSize, parseSize } from "../../core/text/units.ts";
 import type { PlanDocument } from "./document.ts";
@@ -24,7 +24,7 @@ function toLease({ ticket, fence, margin, renewal, silence }: WrittenLease): Lea
   const timings = Object.entries(texts).flatMap(([name, text]) =>
     text === undefined ? [] : [[name, ms(text)]],
   );
-  return { ...DEFAULT_LEASE_TIMINGS, ...(Object.fromEntries(timings) as Partial<LeaseTimings>) };
+  return { ...BASE_LEASE_TIMINGS, ...(Object.fromEntries(timings) as Partial<LeaseTimings>) };
 }
 
 export function toStrategy({ strategy, sites }: PlanDocument["spec"]): Strategy {

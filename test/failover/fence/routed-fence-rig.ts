@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { fencedEngineAddress } from "../../../src/core/plan/site-address.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../src/core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../src/core/failover/lease-timings.ts";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { buildFenceSpec } from "../../../src/failover/fence/build-spec.ts";
 import { startKernelFence } from "../../../src/failover/fence/kernel/fence.ts";
@@ -70,7 +70,7 @@ const spec = buildFenceSpec({
   engineAddress: ENGINE,
   peers: [],
   ports: { readWrite: PORT, readOnly: PORT + 1, replication: PORT + 2 },
-  timings: { ...DEFAULT_LEASE_TIMINGS, ticketMs: LEASE_MS, fenceMs: LEASE_MS, holdMs: LEASE_MS },
+  timings: { ...BASE_LEASE_TIMINGS, ticketMs: LEASE_MS, fenceMs: LEASE_MS, holdMs: LEASE_MS },
   engineUser: null,
 });
 const fence = await startKernelFence({ spec, tools, clock: systemClock });

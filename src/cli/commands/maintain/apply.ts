@@ -3,6 +3,8 @@ import type { Command } from "commander";
 import { NO_APPLY_MESSAGE } from "../../../core/api/applied-plan.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
 import { planRefusedError, proposePlan } from "../../../failover/client/apply-plan.ts";
+import { analysePlan } from "../../../plan/analysis/analyse.ts";
+import { linesOfFinding } from "../../../plan/analysis/output/text.ts";
 import { loadPlan, parseAsInstalled, readRunningPlanText } from "../../../plan/load.ts";
 import { readJoinToken } from "../../../platform/certificates/join-token.ts";
 import { loadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
@@ -25,7 +27,8 @@ async function apply(options: Options): Promise<void> {
     throw planRefusedError(message, file);
   });
   // A plan that is well formed, but whose sites cannot meet its objectives, is one that every site would reject.
-  const { document, parsed } = await parseAsInstalled(text, file, false);
+  const source = await parseAsInstalled(text, file, false);
+  const { document, parsed } = source;
   if (document !== null && "errors" in parsed)
     throw planRefusedError(parsed.errors.map(({ path, message }) => `${path}: ${message}`).join("; "), file);
   const plan = await loadPlan(file);
@@ -45,6 +48,8 @@ async function apply(options: Options): Promise<void> {
   );
   for (const line of lines) printLine(line);
   if (carryOut === null) return printLine("Nothing needs to change.");
+  const warnings = (await analysePlan(source, file)).findings.filter(({ severity }) => severity !== "note");
+  for (const line of warnings.flatMap((finding) => linesOfFinding(file, finding))) printLine(line);
   if (options.dryRun === true) return;
   await confirmChange(options.yes === true || isRunning, "apply", signal);
   await carryOut();

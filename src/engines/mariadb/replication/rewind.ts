@@ -10,6 +10,7 @@ import type {
   RecoverableReplicationError,
 } from "../../contracts/engine.ts";
 import {
+  describeSaved,
   rawLogDirectory,
   removeDivergentWrites,
   saveDivergentWrites,
@@ -182,7 +183,7 @@ export async function rewindMariadb(
   onSaved?.(reportable.length);
   const rawLogNote =
     extracts.length === 0 ? "" : `, and their binlog events to ${rawLogDirectory(divergentFile)}`;
-  const savedSummary = `${divergence.value.remark === null ? "" : "of an unknown total, "}${reportable.length} divergent transactions saved to ${divergentFile}${rawLogNote}${divergence.value.remark === null ? "" : `. ${divergence.value.remark}`}`;
+  const savedSummary = `${describeSaved(reportable.length, divergence.value.remark === null, divergentFile)}${rawLogNote}${divergence.value.remark === null ? "" : `. ${divergence.value.remark}`}`;
   const counts = {
     divergentTransactionCount: divergence.value.remark === null ? reportable.length : null,
     divergentTransactionCountMin: reportable.length,

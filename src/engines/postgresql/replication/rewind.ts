@@ -18,7 +18,7 @@ import type {
   MemberAddress,
 } from "../../contracts/engine.ts";
 import { guardCloneStalls } from "../../shared/clone-stall.ts";
-import { rawLogDirectory, saveDivergentWrites } from "../../shared/divergent-writes.ts";
+import { describeSaved, rawLogDirectory, saveDivergentWrites } from "../../shared/divergent-writes.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { refuseIfRunning, describeMemberData } from "../../shared/stopped-member.ts";
 import { lsnToBytes, bytesToLsn, postmasterPid, readControlData } from "../data/control-data.ts";
@@ -250,7 +250,7 @@ export async function rewindPostgresql(
   });
   await removeTree(rewindMarker);
   return done({
-    what: `${wasRewound ? "rewound" : "no rewind needed"} to ${bytesToLsn(forkLsn)} on timeline ${fork.timeline}; ${remark === null ? "" : "of an unknown total, "}${divergent.length} divergent transactions saved to ${divergentFile}, and the WAL to ${rawLogDirectory(divergentFile)}${remark === null ? "" : `. ${remark}`}`,
+    what: `${wasRewound ? "rewound" : "no rewind needed"} to ${bytesToLsn(forkLsn)} on timeline ${fork.timeline}; ${describeSaved(divergent.length, remark === null, divergentFile)}, and the WAL to ${rawLogDirectory(divergentFile)}${remark === null ? "" : `. ${remark}`}`,
     timeline: sourceStatus.value.timeline,
     position: forkLsn,
     divergentTransactionCount: remark === null ? divergent.length : null,

@@ -177,6 +177,14 @@ function authorisationFailure(
 const send = (reply: FastifyReply, code: number, body: unknown) =>
   reply.code(code).header("cache-control", "no-store").send(body);
 
+/** The options of a route that only the workload's own machines may call. */
+const MACHINES_ONLY = {
+  async onRequest({ raw }: FastifyRequest, reply: FastifyReply) {
+    const denial = checkMachineAccess(requestPrincipal(raw));
+    return denial === null ? undefined : await send(reply, 403, denial);
+  },
+};
+
 /** Status 409 promises that nothing has happened. */
 const sendAcceptance = (
   reply: FastifyReply,
@@ -187,9 +195,7 @@ const sendAcceptance = (
     : send(reply, 202, result);
 
 function addSiteCheckRoute(app: FastifyInstance, checkSite: SiteCheck): void {
-  app.post(AGENT_ROUTES.checkSite.path, async (request, reply) => {
-    const denial = checkMachineAccess(requestPrincipal(request.raw));
-    if (denial !== null) return send(reply, 403, denial);
+  app.post(AGENT_ROUTES.checkSite.path, MACHINES_ONLY, async (request, reply) => {
     const parsed = siteCheckRequestSchema.safeParse(request.body);
     const check = parsed.success ? checkSite(parsed.data.site, parsed.data.databases) : null;
     return check === null
@@ -331,9 +337,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
   app.get(AGENT_ROUTES.status.path, (_request, reply) => send(reply, 200, status()));
   addTlsStageRoutes(app, handlers.securing);
   app.get(AGENT_ROUTES.live.path, (_request, reply) => send(reply, 200, { site: handlers.site }));
-  app.post(AGENT_ROUTES.peerRestarted.path, async (request, reply) => {
-    const denial = checkMachineAccess(requestPrincipal(request.raw));
-    if (denial !== null) return send(reply, 403, denial);
+  app.post(AGENT_ROUTES.peerRestarted.path, MACHINES_ONLY, async (request, reply) => {
     const parsed = peerReturnedSchema.safeParse(request.body);
     const closedConnections = parsed.success
       ? await handlers.peerRestarted(parsed.data.site, request.ip)
@@ -344,20 +348,20 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
         })
       : send(reply, 200, { ended: closedConnections });
   });
-  app.post(AGENT_ROUTES.grant.path, (request, reply) => {
-    const denial = checkMachineAccess(requestPrincipal(request.raw));
-    if (denial !== null) return send(reply, 403, denial);
+  app.post(AGENT_ROUTES.grant.path, MACHINES_ONLY, (request, reply) => {
     const parsed = grantRequestSchema.safeParse(request.body);
     if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
     return send(reply, 200, { site: handlers.site, isGranted: handlers.grant?.(parsed.data) ?? false });
   });
-  app.post(AGENT_ROUTES.probes.path, { bodyLimit: PROBE_REPORT_BYTES_MAX }, async (request, reply) => {
-    const denial = checkMachineAccess(requestPrincipal(request.raw));
-    if (denial !== null) return send(reply, 403, denial);
-    const report = probeReportSchema.safeParse(request.body);
-    if (!report.success) return send(reply, 400, { error: report.error.message });
-    return send(reply, 200, { targets: (await handlers.recordProbes?.(report.data, request.ip)) ?? [] });
-  });
+  app.post(
+    AGENT_ROUTES.probes.path,
+    { ...MACHINES_ONLY, bodyLimit: PROBE_REPORT_BYTES_MAX },
+    async (request, reply) => {
+      const report = probeReportSchema.safeParse(request.body);
+      if (!report.success) return send(reply, 400, { error: report.error.message });
+      return send(reply, 200, { targets: (await handlers.recordProbes?.(report.data, request.ip)) ?? [] });
+    },
+  );
   for (const { path } of [AGENT_ROUTES.ready, AGENT_ROUTES.readyz])
     app.get(path, (_request, reply) => {
       const report = handlers.report();

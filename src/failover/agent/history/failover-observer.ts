@@ -1,5 +1,7 @@
 // Reports what this site saw of each change of primary: its timeline, and the state of the silent primary. The failover never
 // waits for the probe, and the report is made only after the new epoch has opened.
+import { silenceTimeoutMs } from "../../../core/failover/lease-timings.ts";
+import { formatSeconds } from "../../../core/text/quantities.ts";
 import type { DecisionRecord } from "../../state-machine/history/decision-record.ts";
 import {
   advanceTimeline,
@@ -64,12 +66,15 @@ export function startFailoverObserver(options: FailoverObserverOptions): Failove
     void report(isServing ? withEvent(opened, "serving", clock.nowMs()) : opened, words);
   }
 
-  function inspectPrimary(detected: Timeline): typeof finding {
+  async function inspectPrimary(detected: Timeline, falseAlarms = 0): typeof finding {
     const primary = plan.members.find(({ name }) => name === detected.from && name !== site);
-    if (primary === undefined) return Promise.resolve(null);
-    return hasEvent(detected, "released")
-      ? Promise.resolve(`${primary.name} released its lease`)
-      : probePrimary(primary, signal);
+    if (primary === undefined) return null;
+    if (hasEvent(detected, "released")) return `${primary.name} released its lease`;
+    const seen = await probePrimary(primary, signal);
+    if (falseAlarms === 0) return seen;
+    const waited = formatSeconds(silenceTimeoutMs(plan.timings, falseAlarms));
+    const extended = `the tolerated silence was extended to ${waited}, because the last failover had been a false alarm`;
+    return seen === null ? extended : `${seen}; ${extended}`;
   }
 
   return {
@@ -79,7 +84,7 @@ export function startFailoverObserver(options: FailoverObserverOptions): Failove
       const previous = timeline;
       timeline = previous === null ? null : advanceTimeline(previous, decision);
       if (timeline !== null && previous?.epoch === timeline.fromEpoch && timeline.epoch !== previous.epoch)
-        finding = inspectPrimary(timeline);
+        finding = inspectPrimary(timeline, decision.previous.view?.epoch?.value.falseAlarms);
       if (timeline !== null && hasEvent(timeline, "opened")) {
         if (epochRecord?.primary === site) awaitingService = { timeline, finding };
         else void report(timeline, finding);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS, newLease } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, newLease } from "../../../core/failover/lease-timings.ts";
 import { decideFailover } from "../../state-machine/decide.ts";
 import { type FailoverEvent, initialFailoverState } from "../../state-machine/site-state.ts";
 import { MEMBER_DOWN } from "../member/report.ts";
@@ -8,7 +8,7 @@ import { newGrantor } from "./grantor.ts";
 
 function standby() {
   const settings = {
-    timings: DEFAULT_LEASE_TIMINGS,
+    timings: BASE_LEASE_TIMINGS,
     candidateSites: ["a", "b"],
     acknowledgements: 0,
     whenReplicaLost: "block",
@@ -33,7 +33,7 @@ function standby() {
         acceptedLoss: null,
       } as const;
       for (const revision of revisions) {
-        const lease = { value: newLease(1, "a", DEFAULT_LEASE_TIMINGS), revision };
+        const lease = { value: newLease(1, "a", BASE_LEASE_TIMINGS), revision };
         const records = {
           lease,
           epoch: { value: epoch, revision: 1 },

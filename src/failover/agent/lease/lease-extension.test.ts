@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { virtualClock } from "../../../../test/support/virtual-time.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { StoreClient } from "../store/client.ts";
 import { withLeaseExtended } from "./lease-extension.ts";
 
@@ -17,7 +17,7 @@ async function renewalsWith(silentMembers: readonly number[]): Promise<number[]>
     site: "paris",
     holder: { kind: "releasing", epoch: 1 },
     view: { lease: { revision, value: { epoch: 1, holder: "paris", releasedTo: null } } },
-    settings: { timings: DEFAULT_LEASE_TIMINGS },
+    settings: { timings: BASE_LEASE_TIMINGS },
     distrustReason: null,
   };
   const context = {
@@ -43,7 +43,7 @@ async function renewalsWith(silentMembers: readonly number[]): Promise<number[]>
 
 for (const silentMembers of [[], [0], [0, 1]])
   test(`with ${silentMembers.length} silent store members, only the first renewal is late`, async () => {
-    const { retryMs, renewalMs } = DEFAULT_LEASE_TIMINGS;
+    const { retryMs, renewalMs } = BASE_LEASE_TIMINGS;
     const expected = Array.from(
       { length: 10 },
       (_, index) => silentMembers.length * retryMs + index * renewalMs,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import fc from "fast-check";
-import { DEFAULT_LEASE_TIMINGS, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
 import { assessFailoverLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import { coveredUntilMs, THROTTLING_LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { type WriteThrottle, decideWriteThrottle } from "../../state-machine/data-loss/write-throttle.ts";
@@ -13,7 +13,7 @@ import { MEMBER_DOWN } from "../member/report.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { TWO_SITES_MANUAL, testClusterView } from "../../state-machine/test-records.ts";
 
-const epochRecord = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS).epoch;
+const epochRecord = firstEpochRecords("paris", 0, BASE_LEASE_TIMINGS).epoch;
 assert.ok(epochRecord !== undefined);
 const view = (phase: "named" | "opened", epoch: number) =>
   testClusterView(9, { epoch: { value: { ...epochRecord, phase, epoch, primary: "paris" }, revision: 5 } });
@@ -40,7 +40,7 @@ const seen = (flushed: number, ...standbys: number[]): Reading<MemberObservation
 });
 
 test("a renewal publishes the sampled log positions and the time at which the fence would close", () => {
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   publisher.recordObservation(seen(100), 1_000.7, state("opened"));
   publisher.recordObservation(seen(200), 1_250.7, state("opened"));
   const [write] = publisher.writes(1, 1_300.2);
@@ -57,7 +57,7 @@ test("a renewal publishes the sampled log positions and the time at which the fe
 });
 
 test("a site that does not serve the epoch publishes no positions, not even of an earlier epoch", () => {
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   publisher.recordObservation(seen(100), 1_000, state("named"));
   assert.deepEqual(publisher.writes(1, 1_100), []);
   publisher.recordObservation(seen(100), 1_000, state("opened"));
@@ -67,7 +67,7 @@ test("a site that does not serve the epoch publishes no positions, not even of a
 });
 
 test("the best standby's lag counts from the last sample that it has reached", () => {
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   assert.equal(publisher.lagMs(1_000), null);
   publisher.recordObservation(seen(100, 20, 50), 1_000, state("opened"));
   assert.equal(publisher.lagMs(1_400), 400, "from the beginning, while nobody has even that");
@@ -82,7 +82,7 @@ test("the best standby's lag counts from the last sample that it has reached", (
 });
 
 test("a renewal that does not open the fence repeats the old deadline and samples; the next that does publishes all", () => {
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   const written = (nowMs: number, opens: boolean) => {
     const { closesAtMs, samples } =
       parseLogPositions(publisher.writes(1, nowMs, opens)[0]?.value ?? undefined) ?? {};
@@ -99,14 +99,14 @@ test("a renewal that does not open the fence repeats the old deadline and sample
 });
 
 test("whenBehind block: the data loss bound meets the RPO objective whenever the primary fails, for any number of samples", () => {
-  const leaseDurationMs = leaseWaitMs(DEFAULT_LEASE_TIMINGS);
+  const leaseDurationMs = leaseWaitMs(BASE_LEASE_TIMINGS);
   const steps = fc.array(fc.record({ pollMs: fc.integer({ min: 20, max: 140 }), renews: fc.boolean() }), {
     minLength: 100,
     maxLength: 200,
   });
   fc.assert(
     fc.property(steps, fc.integer({ min: 2_000, max: 8_000 }), (all, rpoObjectiveMs) => {
-      const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS, THROTTLING_LOG_SAMPLES_MAX);
+      const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS, THROTTLING_LOG_SAMPLES_MAX);
       const starvedAt = 10;
       let previousThrottle: WriteThrottle = "free";
       let nowMs = 1_000;
@@ -142,7 +142,7 @@ test("whenBehind block: the data loss bound meets the RPO objective whenever the
 test("a restarted agent notices from the store that the primary's log has gone back", () => {
   const flushCounters = { epoch: 1, counters: {}, positions: { paris: 900 } };
   const restarted = { ...state("opened"), view: { ...view("opened", 1), flushCounters } };
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   publisher.recordObservation(seen(50), 1_000, restarted);
   assert.equal(publisher.resetFrom(), 900);
   publisher.recordObservation(seen(901), 1_300, restarted);
@@ -152,7 +152,7 @@ test("a restarted agent notices from the store that the primary's log has gone b
 test("a log that has gone back does not make a lagging standby look caught up", () => {
   const flushCounters = { epoch: 1, counters: {}, positions: { paris: 900 } };
   const serving = { ...state("opened"), view: { ...view("opened", 1), flushCounters } };
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   for (const [atMs, position] of [
     [1_000, 950],
     [2_000, 3],
@@ -165,7 +165,7 @@ test("a log that has gone back does not make a lagging standby look caught up", 
 });
 
 test("a primary's unflushed commits reach the assessment of its failover", () => {
-  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  const publisher = startLogPublisher("paris", BASE_LEASE_TIMINGS);
   const reading = seen(100);
   assert.ok(reading.kind === "known");
   const value = { ...reading.value, hasUnflushedCommits: true } as const;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ControlRecord, EpochRecord } from "../../../core/failover/epoch-records.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { initialFailoverState, type FailoverState } from "../../state-machine/site-state.ts";
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
 import {
@@ -16,7 +16,7 @@ import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.t
 import { TWO_SITES_MANUAL, testClusterView } from "../../state-machine/test-records.ts";
 
 const NOW = 100_000;
-const { lease, epoch, opened: synchronousSet } = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS);
+const { lease, epoch, opened: synchronousSet } = firstEpochRecords("paris", 0, BASE_LEASE_TIMINGS);
 assert.ok(lease !== undefined && epoch !== undefined && synchronousSet !== undefined);
 const view = (phase: EpochRecord["phase"], more: Partial<EpochRecord> = {}, acknowledgements = 0) =>
   testClusterView(9, {
@@ -42,6 +42,15 @@ test("a silence counts only while the store is readable, and sooner if the state
   assert.equal(isWithoutPrimary(state("opened", 700, 1), 0, NOW), false);
   assert.equal(isWithoutPrimary(state("opened", 2_000, 1), 0, NOW), true);
   assert.equal(isWithoutPrimary(state("opened", 5_000, 0, 400), 0, NOW), false, "the store is silent itself");
+});
+
+test("with a long tolerance, the state machine still has time to act before an operator is asked", () => {
+  const patient = (silentMs: number) => {
+    const { settings, ...rest } = state("opened", silentMs, 1);
+    return { ...rest, settings: { ...settings, timings: { ...settings.timings, silenceMs: 5_400 } } };
+  };
+  assert.equal(isWithoutPrimary(patient(5_900), 0, NOW), false);
+  assert.equal(isWithoutPrimary(patient(7_000), 0, NOW), true);
 });
 
 test("a synchronous primary that continued without standbys is assessed as early as an asynchronous one", () => {

@@ -11,6 +11,8 @@ import type { FailoverPlan } from "../loop/options.ts";
 
 /** An older view of the store is no evidence of a silence. */
 const FRESH_MS = 300;
+/** From the end of a tolerated silence until every site has seen the next epoch. */
+const FAILOVER_STARTS_MS = 1_300;
 /** A killed engine normally finishes crash recovery within this time. */
 const ENGINE_STARTS_MS = 5_000;
 /** Sealing takes a fraction of this time, so a site that has not sealed by then is considered missing. */
@@ -49,7 +51,12 @@ export function isWithoutPrimary(state: FailoverState, sealingForMs: number, now
   const { timings } = settings;
   const silenceLimitMs = silenceTimeoutMs(timings, epochRecord.falseAlarms);
   const timeoutMs =
-    synchronousSet.acknowledgements === 0 ? silenceLimitMs : Math.max(silenceLimitMs, timings.stuckMs);
+    synchronousSet.acknowledgements === 0
+      ? silenceLimitMs
+      : Math.max(
+          silenceLimitMs + linkTimeoutMs(FAILOVER_STARTS_MS, "storeRequest", timings),
+          timings.stuckMs,
+        );
   return nowMs - silenceStartMs(leaseSighting) >= timeoutMs;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { initialFailoverState } from "../../state-machine/site-state.ts";
 import { TWO_SITES_MANUAL, testReplication } from "../../state-machine/test-records.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
@@ -55,7 +55,7 @@ test("logs follow the plan's order, and both the plan and a seal can rule out a 
 });
 
 test("an estimate is tied to the lease of an opened epoch, and dates that lease from its first sighting", () => {
-  const { lease, epoch, opened } = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS);
+  const { lease, epoch, opened } = firstEpochRecords("paris", 0, BASE_LEASE_TIMINGS);
   assert.ok(lease !== undefined && epoch !== undefined && opened !== undefined);
   const state = { ...london, leaseSighting: { leaseRevision: 8, firstSeenAtMs: 100, silentSinceMs: 100 } };
   const plan = { hasStandbys: true, candidates: TWO_SITES_MANUAL.candidateSites };

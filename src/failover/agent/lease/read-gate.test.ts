@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { done, type Reading } from "../../../core/outcome.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import { systemClock } from "../../../platform/runtime/clock.ts";
@@ -20,7 +20,7 @@ const state = (phase: string, primary: string, followedEpoch: number | null) =>
   ({
     site: "london",
     distrustReason: null,
-    settings: { timings: DEFAULT_LEASE_TIMINGS },
+    settings: { timings: BASE_LEASE_TIMINGS },
     view: { epoch: { value: { epoch: 3, phase, primary } }, opened: { value: { epoch: 3 } } },
     member: { role: "standby", followedEpoch },
   }) as unknown as FailoverState;

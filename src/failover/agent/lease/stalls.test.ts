@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  DEFAULT_LEASE_TIMINGS,
-  leaseTimingsOf,
-  lengthenedLease,
-} from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseTimingsOf, lengthenedLease } from "../../../core/failover/lease-timings.ts";
 import { NO_STALLS, recordRenewal, stallProblems, recordLeaseEnd } from "./stalls.ts";
 
 const HOUR_MS = 3_600_000;
@@ -12,7 +8,7 @@ const HOUR_MS = 3_600_000;
 /** Renews on time for `calmMs`, and then late by each of `stallsMs`. Returns the warning `laterMs` afterwards. */
 function warningAfter(
   stallsMs: readonly number[],
-  { calmMs = 60_000, laterMs = 0, timings = DEFAULT_LEASE_TIMINGS } = {},
+  { calmMs = 60_000, laterMs = 0, timings = BASE_LEASE_TIMINGS } = {},
 ) {
   let nowMs = 0;
   let record = recordRenewal(NO_STALLS, timings, 1, nowMs);
@@ -50,7 +46,7 @@ test("no tolerance above the largest one is suggested", () => {
 test("a stall that cost the lease is recorded, but neither a handover nor a long partition", () => {
   const serving = { lastRenewal: { epoch: 1, atMs: 100_000, epochSinceMs: 90_000 }, stalls: [] };
   const recordedMs = (afterMs: number) =>
-    recordLeaseEnd(serving, DEFAULT_LEASE_TIMINGS, 100_000 + afterMs).stalls.map(({ lengthMs }) => lengthMs);
+    recordLeaseEnd(serving, BASE_LEASE_TIMINGS, 100_000 + afterMs).stalls.map(({ lengthMs }) => lengthMs);
   assert.deepEqual([150, 1_700, 60_000].map(recordedMs), [[], [1_500], []]);
 });
 

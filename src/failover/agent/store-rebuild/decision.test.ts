@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { siteResponse } from "../../../../test/failover/status/example-responses.ts";
 import type { StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { FailoverPlan } from "../loop/options.ts";
 import type { RebuildDecision } from "./decision.ts";
 import { decideForcedRecovery, type MajorityFacts } from "./majority-decision.ts";
@@ -56,7 +56,7 @@ test("one of two sites rebuilds no store if its log lacks the last epoch, unless
 const self = { name: "frankfurt" } as FailoverPlan["self"];
 const majority: MajorityFacts = {
   ...common,
-  plan: { self, voters: [self], hasStandbys: true, timings: DEFAULT_LEASE_TIMINGS },
+  plan: { self, voters: [self], hasStandbys: true, timings: BASE_LEASE_TIMINGS },
   others: new Map([
     ["paris", "silent"],
     ["london", "silent"],

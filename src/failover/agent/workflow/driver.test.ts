@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 import { newWorkflow, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import { workflowSteps } from "../../state-machine/workflows/steps.ts";
@@ -52,7 +52,7 @@ async function drive({
 }: Scenario) {
   const acceptedLoss = more.acceptedLoss ?? null;
   let stored = { value: workflow, revision: 10 };
-  const first = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS).epoch;
+  const first = firstEpochRecords("paris", 0, BASE_LEASE_TIMINGS).epoch;
   let epoch = {
     ...first,
     epoch: 2,

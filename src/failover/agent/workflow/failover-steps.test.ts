@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newWorkflow, type WorkflowRecord } from "../../state-machine/workflows/advance.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import { initialFailoverState, type FailoverAction } from "../../state-machine/site-state.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -16,7 +16,7 @@ import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.t
 import { TWO_SITES_MANUAL, testClusterView } from "../../state-machine/test-records.ts";
 import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
-const first = firstEpochRecords("paris", 0, DEFAULT_LEASE_TIMINGS);
+const first = firstEpochRecords("paris", 0, BASE_LEASE_TIMINGS);
 assert.ok(first.lease !== undefined && first.epoch !== undefined && first.opened !== undefined);
 const { lease, epoch, opened: synchronousSet } = first;
 const viewAt = (leaseRevision: number, more: Partial<ClusterView> = {}) =>

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { buildWorkflowRequest } from "./requests.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 
 const sites = ["a", "b", "c"];
-const { epoch } = firstEpochRecords("a", 1, DEFAULT_LEASE_TIMINGS);
+const { epoch } = firstEpochRecords("a", 1, BASE_LEASE_TIMINGS);
 assert.ok(epoch !== undefined);
 const view = (phase: "named" | "opened") =>
   testClusterView(5, { epoch: { value: { ...epoch, phase }, revision: 5 } });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_LEASE_TIMINGS, leaseDurationMs } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseDurationMs } from "../../../core/failover/lease-timings.ts";
 import { testClusterView } from "../../state-machine/test-records.ts";
 import { firstEpochRecords } from "../member/bootstrap-decision.ts";
 import { isPrimaryServing } from "./serving-primary.ts";
 import { virtualClock } from "../../../../test/support/virtual-time.ts";
 
-const { lease, epoch } = firstEpochRecords("paris", 1, DEFAULT_LEASE_TIMINGS);
+const { lease, epoch } = firstEpochRecords("paris", 1, BASE_LEASE_TIMINGS);
 assert.ok(lease !== undefined && epoch !== undefined);
 const LEASE_MS = leaseDurationMs(lease);
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { WhenBehind } from "../../../core/plan/plan.ts";
-import { DEFAULT_LEASE_TIMINGS, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
 import { type WriteThrottle, decideWriteThrottle } from "./write-throttle.ts";
 
-const leaseMs = leaseWaitMs(DEFAULT_LEASE_TIMINGS);
+const leaseMs = leaseWaitMs(BASE_LEASE_TIMINGS);
 const now = (
   when: WhenBehind | null,
   bestStandbyLagMs: number,

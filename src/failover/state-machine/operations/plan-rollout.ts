@@ -16,8 +16,9 @@ import {
   type SiteIdentity,
   type StoredPlan,
 } from "../../../core/api/applied-plan.ts";
-import { planLeaseTimings } from "../../../core/failover/link-timings.ts";
-import { storeTimings } from "../../../core/failover/link-timings.ts";
+import { planToleranceMs } from "../../../core/failover/lease-timings.ts";
+import { planLeaseTimings, storeTimings } from "../../../core/failover/link-timings.ts";
+import { formatDurationMs } from "../../../core/text/units.ts";
 import { dataSites, hasSingleVoter, type Plan } from "../../../core/plan/plan.ts";
 import { addressedSites } from "../../../core/plan/site-address.ts";
 import { canonicalJson } from "../../../core/text/canonical-json.ts";
@@ -152,8 +153,14 @@ function effectsOf({ primary, current, target }: RolloutInputs, rollout: Rollout
     ...restarts.map((site) => `the database of ${site} restarts, and its clients reconnect`),
     ...(restartsPrimary ? ["the primary restarts after a switchover, and clients reconnect"] : []),
   ];
+  const [before, after] = [current, target].map(planToleranceMs);
   return [
     ...(resets.length === 0 ? ["no connection is reset"] : resets),
+    ...(after === undefined || after === before
+      ? []
+      : [
+          `a failover begins after the primary has been silent for ${formatDurationMs(after)}${before === undefined ? "" : `, instead of ${formatDurationMs(before)}`}`,
+        ]),
     ...added.map(({ name }) => `${name} joins${isWitness(name) ? "" : ", and is cloned from the primary"}`),
     ...(storeTimings(target).electionTimeoutMs < storeTimings(current).electionTimeoutMs
       ? ["the consensus store keeps its longer election timeout until you restart the agents, one at a time"]

@@ -53,6 +53,27 @@ test("there is no advice while space is available, or about a silent agent", () 
   assert.deepEqual(nextSteps([answer("paris", { database: database(4 * GB, GB) }), silent], WALL), []);
 });
 
+test("a forced recovery is not advised while clients are served", () => {
+  const unknown = { kind: "unknown", reason: "timed out", sinceMs: 0 } as const;
+  const recovery = { role: "standby", store: { id: "1", readAgeMs: 30_000 } };
+  const adviceWith = (report: object) =>
+    nextSteps(
+      [
+        ...["paris", "london"].map((site) => ({ site, status: unknown, report: unknown })),
+        {
+          site: "frankfurt",
+          status: { kind: "known", value: { recovery }, atMs: 0 },
+          report: { kind: "known", value: { ableToCommit: false, ...report }, atMs: 0 },
+        } as SiteResponse,
+      ],
+      WALL,
+    ).join();
+  assert.match(adviceWith({ ableToRead: false }), /--lost paris,london/);
+  assert.match(adviceWith({ ableToRead: true, isStale: true }), /--lost paris,london/);
+  assert.equal(adviceWith({ ableToRead: true }), "");
+  assert.equal(adviceWith({ ableToCommit: true }), "");
+});
+
 test("a full etcd is reported once, with the command that frees space", () => {
   const full = { alarms: ["NOSPACE"], database: database(8 * GB, 7 * GB) };
   const [step, ...more] = nextSteps([answer("paris", full), answer("london", full)], WALL);

@@ -63,7 +63,14 @@ function lostMajorityAdvice(responses: readonly SiteResponse[]): string[] {
   const survivors = responses
     .filter(hasStore)
     .flatMap(({ status }) => (status.kind === "known" ? (status.value.recovery ?? []) : []));
+  // Then the primary runs on every data site's grants, and an agent that has not answered is only slow.
+  const isServing = responses.some(
+    ({ report }) =>
+      report.kind === "known" &&
+      (report.value.ableToCommit || (report.value.ableToRead === true && report.value.isStale !== true)),
+  );
   const isQuorumLost =
+    !isServing &&
     responses.length > 2 &&
     2 * lost.length >= responses.length &&
     survivors.some(({ role, store }) => role !== "witness" && store.id !== null) &&

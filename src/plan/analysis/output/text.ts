@@ -107,10 +107,15 @@ export function findingLines(file: string, findings: readonly Finding[]): string
     formatPlural(findings.filter((finding) => finding.severity === severity).length, severity);
   return [
     "",
-    ...findings.flatMap(({ rule, severity, line, column, path, reason, remedy }) => [
-      `${severity} ${file}:${line}:${column} ${path}: ${reason.replaceAll("\n", "\n  ")}`,
-      `  do: ${remedy} [${rule}]`,
-    ]),
+    ...findings.flatMap((finding) => linesOfFinding(file, finding)),
     `${count("warning")}, ${count("note")}`,
   ];
 }
+
+export const linesOfFinding = (
+  file: string,
+  { rule, severity, line, column, path, reason, remedy }: Finding,
+): string[] => [
+  `${severity} ${file}:${line}:${column} ${path}: ${reason.replaceAll("\n", "\n  ")}`,
+  `  do: ${remedy} [${rule}]`,
+];

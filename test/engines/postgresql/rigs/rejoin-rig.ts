@@ -2,7 +2,7 @@
 // Prints one JSON line for each case of the chosen scenario.
 import { open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { DEFAULT_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timings.ts";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { listDirectory, makeDirectory, readText } from "../../../../src/platform/runtime/files/files.ts";
@@ -54,7 +54,7 @@ function change(plan: Plan): Plan {
   if (strategy.kind !== "transaction-replication" || backup === undefined)
     throw new RangeError(strategy.kind);
   const lease = {
-    ...DEFAULT_LEASE_TIMINGS,
+    ...BASE_LEASE_TIMINGS,
     ticketMs: 2_000,
     fenceMs: 3_000,
     renewalMs: 500,

@@ -3,7 +3,7 @@
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import pg from "pg";
-import { DEFAULT_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timings.ts";
+import { BASE_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timings.ts";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { outlastCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
@@ -148,7 +148,7 @@ function change(basePlan: Plan): Plan {
   const { strategy } = basePlan;
   if (strategy.kind !== "transaction-replication") throw new RangeError(strategy.kind);
   const lease = {
-    ...DEFAULT_LEASE_TIMINGS,
+    ...BASE_LEASE_TIMINGS,
     ticketMs: 4_000,
     fenceMs: 6_000,
     renewalMs: 500,
