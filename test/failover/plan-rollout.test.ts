@@ -100,7 +100,7 @@ test("a change of settings goes to the sites that respond, and resets no connect
 test("a change of the tolerance is among the effects", () => {
   const planned = decide(planOf("abc", { tolerance: "1s" }), planOf("abc", { tolerance: "2s" }));
   assert.deepEqual("effects" in planned && planned.effects.slice(1), [
-    "a failover begins after the primary has been silent for 2s, instead of 1s",
+    "a silent primary is tolerated for 2s, instead of 1s",
   ]);
 });
 

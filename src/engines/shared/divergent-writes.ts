@@ -39,11 +39,10 @@ export interface LogExtract {
 
 export const rawLogDirectory = (reportFile: string): string => `${reportFile.replace(/\.txt$/, "")}.raw`;
 
-/** If `isComplete` is false, the member may have had more. */
+/** If `isComplete` is false, the member may have had more. The history decides whether finding none proves anything. */
 export function describeSaved(count: number, isComplete: boolean, reportFile: string): string {
-  const transactions = formatPlural(count, "divergent transaction");
-  if (isComplete) return `${transactions} saved to ${reportFile}`;
-  return count === 0 ? `a report saved to ${reportFile}` : `at least ${transactions}, saved to ${reportFile}`;
+  if (count === 0) return `a report saved to ${reportFile}`;
+  return `${isComplete ? "" : "at least "}${formatPlural(count, "divergent transaction")} saved to ${reportFile}`;
 }
 
 export async function removeDivergentWrites(reportFile: string): Promise<void> {

@@ -69,7 +69,8 @@ export async function fetchFailoverHistory(
     try {
       const { status, body } = await currentHost().requestJson(baseUrl + AGENT_ROUTES.history.path, deadline);
       if (status === 200) return agentHistorySchema.parse(body);
-      return status === 404 ? null : `${name} returned HTTP ${status}`;
+      if (status === 404) return null;
+      return `${name}: ${(body as { error?: string } | null)?.error ?? `HTTP ${status}`}`;
     } catch (cause) {
       return `${name}: ${requestErrorMessage(cause)}`;
     }

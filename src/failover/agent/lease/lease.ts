@@ -132,7 +132,10 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     extraWrites: ({ epoch, nonce }, nowMs, opensFence) =>
       logPublisher.writes(epoch, nowMs, opensFence, { afterNonce: nonce, lossMs: grantedLossMs }),
     grantRequests,
-    withholdsTicket: () => writeGate.evaluate() === "stopped",
+    // A retired agent can no longer record that its standbys may lack commits.
+    withholdsTicket: () =>
+      writeGate.evaluate() === "stopped" ||
+      (signal.aborted && isStoredAsSynchronous() && synchronousSet.hasUnrecordedWrites()),
     lapseCount: {
       ...lapseCount,
       recordConfirmation(epoch, atMs) {
@@ -165,9 +168,9 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     perform(action, ...more) {
       const { phase, epoch } = decisions.state().view?.epoch?.value ?? {};
       // A serving primary keeps its lease, because a failover is not safe from a fence that may not close.
-      const mayRenew = () =>
-        mayRenewLease(phase, problems) &&
-        (phase === "opened" || (fenceMonitor.passesSelfTest() && options.abandonedEpoch() !== epoch));
+      const mayLead = () =>
+        !signal.aborted && fenceMonitor.passesSelfTest() && options.abandonedEpoch() !== epoch;
+      const mayRenew = () => mayRenewLease(phase, problems) && (phase === "opened" || mayLead());
       if (action.do !== "renew" || mayRenew()) holderActions.perform(action, ...more);
     },
     lastConfirmation: holderActions.lastConfirmation,

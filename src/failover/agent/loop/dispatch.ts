@@ -69,7 +69,7 @@ export function actionDispatcher(
         actions.offer(action);
         return;
       case "swap":
-        // A retired agent still follows the store, but only its successor acts on it.
+        // A retired agent still follows the store, but writes only its renewals.
         if (!signal.aborted) void swap(action.swap);
         return;
       default:

@@ -162,15 +162,14 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
   return {
     highestRevision: () => highestRevision,
     checkStore(view) {
-      const { logHistory } = state().member;
-      const distrustReason = storeDistrustReason(
-        metadataFile.current().store,
-        view,
-        logHistory.at(-1)?.branch ?? 0,
-      );
+      // A retired agent's reads are not ordered with its successor's, so only the successor uses the record.
+      const lastEpoch = state().member.logHistory.at(-1)?.branch ?? 0;
+      const distrustReason = signal.aborted
+        ? null
+        : storeDistrustReason(metadataFile.current().store, view, lastEpoch);
       if (distrustReason !== null) return distrustReason;
       highestRevision = Math.max(highestRevision, view.revision);
-      persistStoreIdentity(view);
+      if (!signal.aborted) persistStoreIdentity(view);
       return null;
     },
     async run() {

@@ -163,7 +163,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       return;
     checkedAtMs = clock.nowMs();
     const reason = await replicatedMember.limitRestartReason(signal);
-    if (reason === null || running !== child) return;
+    if (reason === null || running !== child || isDetached) return;
     log.info(`restarting the database: ${reason}`);
     restartReason = reason;
     await shutDownCleanly(child, OUTGROWN_GRACE_MS);
@@ -228,6 +228,7 @@ export async function startDataMember(options: MemberProcessOptions): Promise<Da
       detached.resolve(null);
       wakeUp();
       await supervision;
+      void running?.exited.then(() => ([running, processIdentity] = [null, null]));
       return asInherited(running);
     },
     async [Symbol.asyncDispose]() {

@@ -159,7 +159,7 @@ function effectsOf({ primary, current, target }: RolloutInputs, rollout: Rollout
     ...(after === undefined || after === before
       ? []
       : [
-          `a failover begins after the primary has been silent for ${formatDurationMs(after)}${before === undefined ? "" : `, instead of ${formatDurationMs(before)}`}`,
+          `a silent primary is tolerated for ${formatDurationMs(after)}${before === undefined ? "" : `, instead of ${formatDurationMs(before)}`}`,
         ]),
     ...added.map(({ name }) => `${name} joins${isWitness(name) ? "" : ", and is cloned from the primary"}`),
     ...(storeTimings(target).electionTimeoutMs < storeTimings(current).electionTimeoutMs

@@ -63,7 +63,7 @@ function lostMajorityAdvice(responses: readonly SiteResponse[]): string[] {
   const survivors = responses
     .filter(hasStore)
     .flatMap(({ status }) => (status.kind === "known" ? (status.value.recovery ?? []) : []));
-  // Then the primary runs on every data site's grants, and an agent that has not answered is only slow.
+  // If clients are served, the primary runs on every data site's grants, and an agent that has not answered is only slow.
   const isServing = responses.some(
     ({ report }) =>
       report.kind === "known" &&
