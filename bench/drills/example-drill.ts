@@ -71,17 +71,27 @@ export interface AlternatingDrills {
   readonly runs: number;
   readonly example: string;
   readonly options?: readonly string[];
+  /** Whether this clone uses TLS, which the release's labs cannot. */
+  readonly hasTls: boolean;
   /** The progress line of a finished run. */
   readonly describe: (run: ExampleDrill) => string;
 }
 
 /** Runs the release and this clone in turn, so that a change in the machine's speed affects both. */
-export async function alternateDrills({ release, runs, example, options, describe }: AlternatingDrills) {
+export async function alternateDrills({
+  release,
+  runs,
+  example,
+  options,
+  hasTls,
+  describe,
+}: AlternatingDrills) {
   const built = await earlierRelease(release);
   // The release's default tolerance is the shortest.
   await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-plan-"));
   const plan = join(directory.path, "plan.yaml");
-  await writeFile(plan, formatPlan(withShortestTolerance(await loadPlan(`examples/${example}.yaml`))));
+  const shortest = withShortestTolerance(await loadPlan(`examples/${example}.yaml`));
+  await writeFile(plan, formatPlan({ ...shortest, certificates: hasTls ? "required" : "none" }));
   async function drill(build: string | null): Promise<ExampleDrill> {
     const run = await runExampleDrill(build, example, options, build === null ? { plan } : {});
     progress(`${build === null ? "now" : release}: ${describe(run)}`);
