@@ -11,6 +11,7 @@
 import { parseArgs } from "node:util";
 import { writeFileAtomic } from "../src/platform/runtime/files/files.ts";
 import { printProgress } from "../src/platform/runtime/print.ts";
+import { chosen } from "./options/chosen.ts";
 import { SYSTEM_NAMES } from "./disturbances/clusters.ts";
 import { measureRun } from "./disturbances/one-run.ts";
 import { ALL_ROWS, barsOf, markdownTable, type StoredRow } from "./disturbances/summary.ts";
@@ -29,17 +30,10 @@ const { values } = parseArgs({
   },
 });
 
-function chosen<T extends string>(option: "rows" | "systems", all: readonly T[]): T[] {
-  const names = values[option]?.split(",") ?? all;
-  const unknown = names.find((name) => !all.includes(name as T));
-  if (unknown !== undefined) throw new RangeError(`--${option} has "${unknown}": use ${all.join(", ")}`);
-  return all.filter((name) => names.includes(name));
-}
-
 const runCount = Number(values.runs);
 if (!Number.isInteger(runCount) || runCount < 1) throw new RangeError("--runs must be a positive integer");
-const rows = chosen("rows", ALL_ROWS);
-const systems = chosen("systems", SYSTEM_NAMES);
+const rows = chosen(values, "rows", ALL_ROWS);
+const systems = chosen(values, "systems", SYSTEM_NAMES);
 
 const stored = (await jsonLinesOf<StoredRow>(STORED_FILE)).filter(
   ({ row, system }) => values.resume || !rows.includes(row) || !systems.includes(system),
