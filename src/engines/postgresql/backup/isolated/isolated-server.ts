@@ -30,7 +30,7 @@ import { AUTO_CONF, CONFIG_FILE_MODE } from "../../config/restore-overrides.ts";
 
 export interface IsolatedPostgresqlSpec extends Pick<RestoreTask, "directory" | "signal"> {
   readonly programs: Readonly<Record<string, string>>;
-  /** The directory with the archived WAL. null: only the WAL in the base backup is replayed. */
+  /** The directory with the archived WAL, inside the data directory. null: only the WAL in the base backup is replayed. */
   readonly walDirectory: string | null;
   /** The superuser to try first. */
   readonly admin: string;
@@ -73,6 +73,12 @@ export async function withServerDirectory<T>(
   return await body(serverDirectory.path);
 }
 
+/** A link saves writing and flushing each segment again. The server may not link the few files that root has written. */
+function restoreCommand(walDirectory: string): string {
+  const paths = `${shellQuote(walDirectory).replaceAll("%", "%%")}/%f "%p"`;
+  return `ln ${paths} 2>/dev/null || cp ${paths}`;
+}
+
 /** Pure. A limit in `overrides` can only raise the one from pg_control. */
 function serverSettings(
   { directory: dataDirectory, walDirectory }: IsolatedPostgresqlSpec,
@@ -103,8 +109,9 @@ function serverSettings(
     max_replication_slots: ORIGINS,
     ...(version >= 17 ? { event_triggers: "off" } : {}),
     ...(version >= 18 ? { max_active_replication_origins: ORIGINS } : {}),
-    restore_command:
-      walDirectory === null ? "false" : `cp ${shellQuote(walDirectory).replaceAll("%", "%%")}/%f "%p"`,
+    // Recycling a linked segment would overwrite the original, which a resumed restore needs.
+    wal_recycle: "off",
+    restore_command: walDirectory === null ? "false" : restoreCommand(walDirectory),
     recovery_target_timeline: "latest",
     ...overrides,
     ...Object.fromEntries(limits),
