@@ -64,6 +64,8 @@ export interface BaseBackupTask extends BackupContext {
   readonly url: TargetUrl;
   readonly workload: string;
   readonly id: string;
+  /** The workload's catalogue, if the caller has just read it. */
+  readonly records?: readonly BackupRecord[];
   /** An optional name chosen by the user. */
   readonly name: string | null;
   /** The backup is not urgent, so the initial checkpoint may be spread over several minutes. */

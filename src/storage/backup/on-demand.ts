@@ -32,15 +32,21 @@ export async function takeBackupNow(
   const signal = interruptSignal();
   const { repository: spec, url, workload, driver } = await backupSourceOf(address, selection);
   const repository = withPartialCatalogue(await connectRepository(spec, signal), printProgress);
-  await repairAfterDataLoss({ repository, signal, progress: printProgress });
+  const context = { repository, signal, progress: printProgress };
+  const [wasRepaired, listed] = await Promise.all([
+    repairAfterDataLoss(context),
+    repository.records(null, signal),
+  ]);
+  const allRecords = wasRepaired ? await repository.records(null, signal) : listed;
+  const records = allRecords.filter((each) => each.workload === workload);
   const record = await driver.takeBackup({
-    repository: forNextBaseBackup(repository, await repository.records(workload, signal)),
+    ...context,
+    repository: forNextBaseBackup(repository, records),
+    records,
     url,
     workload,
     name,
     expendable,
-    signal,
-    progress: printProgress,
     ...driverEnvironment(),
     id: newBackupId(clock.wall()),
   });
@@ -48,11 +54,7 @@ export async function takeBackupNow(
     `${record.id}  ${[formatBackupSize(record.bytes), ...describeIncrement(record)].join(", ")} in ${(record.tookMs / 1_000).toFixed(1)} s, consistent at ${record.at}`,
   );
   await repository.objectLock?.renew(signal).catch(warnIfLockUnknown);
-  await readBackIfDamaged(record, await repository.records(null, signal), {
-    repository,
-    signal,
-    progress: printProgress,
-  });
+  await readBackIfDamaged(record, allRecords, context);
   printProgress("next: verify this backup with 'outlast restore', which does not touch the live database");
 }
 

@@ -6,7 +6,8 @@ import type { RepositorySpec } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { clearDirectory, listDirectory } from "../../../platform/runtime/files/files.ts";
+import { clearDirectory, listDirectory, readText } from "../../../platform/runtime/files/files.ts";
+import { printProgress } from "../../../platform/runtime/print.ts";
 import { runPipeline } from "../../../platform/runtime/pipeline/pipeline.ts";
 import { copyPath, directPath, threadPath } from "../../../platform/runtime/pipeline/data-paths.ts";
 import { startThread } from "../../../platform/runtime/threads.ts";
@@ -20,6 +21,8 @@ import {
   type ResticOptions,
 } from "./restic-calls.ts";
 import type { PackedTarPart } from "./packing-thread.ts";
+import { looksRandom, replaceFirstKey } from "./quick-key.ts";
+import { repositoryFiles } from "./repository-files.ts";
 import { checkRepository, findMissingData } from "./restic-check.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { listForDeletion, listResticSnapshots } from "./restic-listing.ts";
@@ -37,6 +40,8 @@ const LOW_PRIORITY = ["nice", "-n", String(BACKUP_NICE)] as const;
 const EXIT_INCOMPLETE = 3;
 /** Pruning locks the repository, so each run repacks only a limited amount. */
 const REPACK_MAX = "2G";
+/** `restic dump` needs a round trip for each megabyte, and makes five requests at a time by default. */
+const DOWNLOADS_MAX = 16;
 /** Limits the length of the command line. */
 const FORGOTTEN_PER_CALL = 500;
 /** The longest that a timer allows, 24 days. The watchdog stops a transfer that makes no progress. */
@@ -55,6 +60,8 @@ export function openResticRepository(
   const { restic, readFrom, env: userEnv = {} } = resticOptions;
   const calls = resticCalls({ storage: location, passwordFile }, resticOptions);
   const { where, env, fail, call, unlocking, command, watched } = calls;
+  const downloadOptions = location.kind === "s3" ? [`--option=s3.connections=${DOWNLOADS_MAX}`] : [];
+  const files = repositoryFiles(location, userEnv, calls);
 
   /** Either program of a pipeline may fail. restic's failures are reported as repository errors. */
   const transfer = async <T>(
@@ -135,6 +142,14 @@ export function openResticRepository(
           );
         throw cause;
       });
+      const password = resticOptions.password ?? (await readText(passwordFile))?.trim() ?? "";
+      if (looksRandom(password))
+        await replaceFirstKey(calls, files, password, signal).catch((cause: unknown) => {
+          if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
+          printProgress(
+            `the repository works, but keeps a key that makes commands slower: ${cause.failure.what}`,
+          );
+        });
     },
     async records(workload, signal, onUnreadable) {
       const { snapshots, unreadable } = await listResticSnapshots(calls, workload, signal);
@@ -216,7 +231,10 @@ export function openResticRepository(
     },
     async stream(snapshot, file, to, options) {
       await requirePasswordFile(passwordFile, where);
-      const argv = withParentDeathSignal(command("dump", "--no-lock", snapshot, file), "KILL");
+      const argv = withParentDeathSignal(
+        command("dump", "--no-lock", ...downloadOptions, snapshot, file),
+        "KILL",
+      );
       const from = { argv, env, name: restic };
       const isDirect = options.isDirect === true;
       const path = isDirect ? directPath : copyPath(options.transform);
@@ -238,7 +256,7 @@ export function openResticRepository(
     },
     check: (part, signal) => checkRepository(calls, part, signal),
     findMissingFiles: (limitMs, signal) => findMissingData(calls, limitMs, signal),
-    findTruncatedMetadata: (signal) => findTruncatedMetadata(location, userEnv, calls, signal),
+    findTruncatedMetadata: (signal) => findTruncatedMetadata(files, calls, signal),
     async repairIndex(signal) {
       // Its name since 0.16 is "repair index", which Debian 12's restic does not know.
       await call(["rebuild-index"], signal, { timeoutMs: RESTIC_LONG_TIMEOUT_MS });

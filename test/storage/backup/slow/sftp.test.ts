@@ -1,6 +1,7 @@
 // Takes and restores backups on an SSH server, and checks that failures have helpful messages.
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { mkdir, mkdtemp, readdir, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -29,7 +30,7 @@ before(async () => {
   root = await mkdtemp(join(tmpdir(), "outlast-backup-sftp-"));
   sftp = await startSftpServer(`127.${NET}.9.1`, signal);
   server = await startPostgresqlServer(`127.${NET}.9.2`);
-  await writeFile(join(root, "password"), "a password\n", { mode: 0o600 });
+  await writeFile(join(root, "password"), `${randomBytes(30).toString("base64")}\n`, { mode: 0o600 });
   env = {
     PATH: sftp.path,
     OUTLAST_REPOSITORY: sftp.address(join(root, "repository")),
@@ -45,6 +46,9 @@ after(async () => {
 
 test("a backup is stored on an SSH server and restored from it", async () => {
   await runCommandOk(outlast("backup", "init"), { env, signal, timeoutMs: BUILT_WITHIN_MS });
+  const keys = join(root, "repository", "keys");
+  const [key = "", ...others] = await readdir(keys);
+  assert.deepEqual([JSON.parse(await readFile(join(keys, key), "utf8")).N, others], [4_096, []]);
   const source = `postgres://admin@${server.host}:${server.port}/postgres?sslmode=disable`;
   await runCommandOk(outlast("backup", "now", source), { env, signal });
   const restore = outlast(

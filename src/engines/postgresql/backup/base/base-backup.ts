@@ -55,7 +55,7 @@ const WAL_POINT_PATTERNS = {
  */
 export async function takePostgresqlBackup(task: BaseBackupTask): Promise<BackupRecord> {
   const { repository, workload, signal, progress } = task;
-  const records = await repository.records(workload, signal);
+  const records = task.records ?? (await repository.records(workload, signal));
   using source = await openPostgresqlBackupSource(task);
   const warning = otherClusterWarning(records, source.facts.cluster);
   if (warning !== null) progress(warning);
@@ -75,7 +75,7 @@ export async function takePostgresqlBackup(task: BaseBackupTask): Promise<Backup
   const config = await storeConfigFiles({ ...task, url: source.url });
   const backupTask = { ...task, source, branch, config, programs, extractsManifest: supportsIncremental };
   await using incrementalBase = supportsIncremental
-    ? await openIncrementalBase(task, source.facts, branch)
+    ? await openIncrementalBase(task, records, source.facts, branch)
     : null;
   if (incrementalBase !== null)
     try {
@@ -281,12 +281,13 @@ interface IncrementalBase extends AsyncDisposable {
 /** Returns null if the next backup must be a full backup. */
 async function openIncrementalBase(
   task: BaseBackupTask,
+  records: readonly BackupRecord[],
   facts: SourceServerFacts,
   branch: TimelineHistory,
 ): Promise<IncrementalBase | null> {
-  const { repository, workload, cacheDirectory, signal } = task;
+  const { repository, cacheDirectory, signal } = task;
   const nowMs = Date.parse(clock.wall());
-  const record = chooseIncrementalBase(await repository.records(workload, signal), {
+  const record = chooseIncrementalBase(records, {
     ...facts,
     branch,
     nowMs,
