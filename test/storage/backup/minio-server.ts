@@ -9,6 +9,7 @@ import {
 } from "../../../src/platform/provisioning/conda-forge.ts";
 import { requireFromSources, type StagedInstall } from "../../../src/platform/provisioning/sources.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
+import { fileSize } from "../../../src/platform/runtime/files/files.ts";
 import { runCommand, runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
 import { progress } from "../../support/provisioning.ts";
 import { until } from "../../support/until.ts";
@@ -28,7 +29,7 @@ export async function provideMinio(signal: AbortSignal): Promise<string> {
   return join(directory, CONDA_PREFIX, "bin");
 }
 
-/** Keeps its files in `root`. `mc` knows the server as "m". Both run under `wrapper`, which may enter a network namespace. */
+/** Keeps its files in `root`, and uses TLS if `root/certs` has a certificate. `mc` knows the server as "m". Both run under `wrapper`, which may enter a network namespace. */
 export async function startMinio(
   address: string,
   root: string,
@@ -52,9 +53,14 @@ export async function startMinio(
       stdio: ["ignore", "ignore", "ignore"],
     }),
   );
+  const scheme = (await fileSize(join(root, "certs", "public.crt"))) === null ? "http" : "https";
   const admin = {
     signal,
-    env: { MC_CONFIG_DIR: join(root, "mc"), MC_HOST_m: `http://admin:admin-secret@${address}` },
+    env: {
+      MC_CONFIG_DIR: join(root, "mc"),
+      MC_HOST_m: `${scheme}://admin:admin-secret@${address}`,
+      MC_INSECURE: "true",
+    },
   };
   const mc = (...args: string[]) => runCommandOk([...wrapper, join(bin, "mc"), ...args], admin);
   await until(
