@@ -35,10 +35,9 @@ export async function takeBackupNow(
   const context = { repository, signal, progress: printProgress };
   const [wasRepaired, listed] = await Promise.all([
     repairAfterDataLoss(context),
-    repository.records(null, signal),
+    repository.records(workload, signal),
   ]);
-  const allRecords = wasRepaired ? await repository.records(null, signal) : listed;
-  const records = allRecords.filter((each) => each.workload === workload);
+  const records = wasRepaired ? await repository.records(workload, signal) : listed;
   const record = await driver.takeBackup({
     ...context,
     repository: forNextBaseBackup(repository, records),
@@ -53,8 +52,11 @@ export async function takeBackupNow(
   printLine(
     `${record.id}  ${[formatBackupSize(record.bytes), ...describeIncrement(record)].join(", ")} in ${(record.tookMs / 1_000).toFixed(1)} s, consistent at ${record.at}`,
   );
-  await repository.objectLock?.renew(signal).catch(warnIfLockUnknown);
-  await readBackIfDamaged(record, allRecords, context);
+  const [current] = await Promise.all([
+    repository.records(null, signal),
+    repository.objectLock?.renew(signal).catch(warnIfLockUnknown),
+  ]);
+  await readBackIfDamaged(record, current, context);
   printProgress("next: verify this backup with 'outlast restore', which does not touch the live database");
 }
 

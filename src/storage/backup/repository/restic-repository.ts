@@ -6,6 +6,7 @@ import type { RepositorySpec } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { clearDirectory, listDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { runPipeline } from "../../../platform/runtime/pipeline/pipeline.ts";
@@ -145,9 +146,9 @@ export function openResticRepository(
       const password = resticOptions.password ?? (await readText(passwordFile))?.trim() ?? "";
       if (looksRandom(password))
         await replaceFirstKey(calls, files, password, signal).catch((cause: unknown) => {
-          if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
+          if (signal.aborted) throw cause;
           printProgress(
-            `the repository works, but keeps a key that makes commands slower: ${cause.failure.what}`,
+            `the repository works, but keeps a key that makes commands slower: ${errorMessage(cause)}`,
           );
         });
     },

@@ -1,6 +1,7 @@
 // Checks that a bucket with versioning and object lock loses nothing to an attacker who has the repository's access
 // keys.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -38,7 +39,7 @@ before(async () => {
   root = await mkdtemp(join(tmpdir(), "outlast-backup-s3-"));
   s3 = await startS3Server(`127.${NET}.8.1`, DAYS);
   server = await startPostgresqlServer(`127.${NET}.8.2`);
-  await writeFile(join(root, "password"), "a password\n", { mode: 0o600 });
+  await writeFile(join(root, "password"), `${randomBytes(30).toString("base64")}\n`, { mode: 0o600 });
   env = {
     OUTLAST_REPOSITORY: formatRepositoryLocation(s3.location),
     OUTLAST_REPOSITORY_PASSWORD_FILE: join(root, "password"),

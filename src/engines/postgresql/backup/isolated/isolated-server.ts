@@ -73,10 +73,10 @@ export async function withServerDirectory<T>(
   return await body(serverDirectory.path);
 }
 
-/** A link saves writing and flushing each segment again. The server may not link the few files that root has written. */
+/** A link saves writing and flushing each segment again. The server opens it for writing, so files that root has written are copied. */
 function restoreCommand(walDirectory: string): string {
-  const paths = `${shellQuote(walDirectory).replaceAll("%", "%%")}/%f "%p"`;
-  return `ln ${paths} 2>/dev/null || cp ${paths}`;
+  const file = `${shellQuote(walDirectory).replaceAll("%", "%%")}/%f`;
+  return `if [ -w ${file} ]; then ln ${file} "%p"; else cp ${file} "%p"; fi`;
 }
 
 /** Pure. A limit in `overrides` can only raise the one from pg_control. */
