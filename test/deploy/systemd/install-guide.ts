@@ -36,7 +36,7 @@ async function changePlan(page: ManualPageSession, client: LiveClient, plan: str
   const records = () => Promise.all(SITES.map((site) => page.type(site, `cat ${AGENT}/applied-plan.json`)));
   const apply = async (text: string) => {
     await page.type("paris", writeCommand("shop.yaml", withLongerRto(text)));
-    return await page.try("paris", "outlast apply -f shop.yaml --yes; echo exit code $?");
+    return await page.try("paris", "outlast apply -f shop.yaml --yes 2>&1; echo exit code $?");
   };
   const [sessionBefore, recordsBefore] = [await session(), await records()];
   for (const [rejected, reason] of [
