@@ -59,18 +59,19 @@ function lostMajorityAdvice(responses: readonly SiteResponse[]): string[] {
   // A reinstalled site answers, but has no vote in the store.
   const hasStore = ({ status }: SiteResponse) =>
     status.kind === "known" && status.value.recovery?.store.data !== "empty";
-  const lost = responses.filter((response) => !hasStore(response)).map(({ site }) => site);
-  const survivors = responses
-    .filter(hasStore)
-    .flatMap(({ status }) => (status.kind === "known" ? (status.value.recovery ?? []) : []));
   // If clients are served, the primary runs on every data site's grants, and an agent that has not answered is only slow.
   const isServing = responses.some(
     ({ report }) =>
       report.kind === "known" &&
       (report.value.ableToCommit || (report.value.ableToRead === true && report.value.isStale !== true)),
   );
+  const lost = responses
+    .filter((response) => !hasStore(response) && (response.status.kind === "known" || !isServing))
+    .map(({ site }) => site);
+  const survivors = responses
+    .filter(hasStore)
+    .flatMap(({ status }) => (status.kind === "known" ? (status.value.recovery ?? []) : []));
   const isQuorumLost =
-    !isServing &&
     responses.length > 2 &&
     2 * lost.length >= responses.length &&
     survivors.some(({ role, store }) => role !== "witness" && store.id !== null) &&
