@@ -1,9 +1,9 @@
 // Compares this clone with an earlier release, both with a tolerance of 500 ms, in alternating runs: the write gap of a lab's lose-site
 // drill and, with PostgreSQL user databases, the commit rate of pgbench. Each build runs its own copy of the example.
 //
-//   npm run -s bench -- drill-against-release [--example postgresql-yours] [--release 14cf1dd3] [--runs 3] [--seconds 5] [--tls]
+//   npm run -s bench -- drill-against-release [--example postgresql-yours] [--release 14cf1dd3] [--runs 3] [--seconds 5] [--secure]
 //
-// The release's labs have no TLS, so this clone's drills have none either, unless --tls is given.
+// The release's labs have no TLS and no passwords, so this clone's drills have none either, unless --secure is given.
 import { parseArgs } from "node:util";
 import { hasUserDatabases } from "../src/core/plan/plan.ts";
 import { loadPlan } from "../src/plan/load.ts";
@@ -23,7 +23,7 @@ const { values } = parseArgs({
     release: { type: "string", default: "14cf1dd3" },
     runs: { type: "string", default: "3" },
     seconds: { type: "string", default: "5" },
-    tls: { type: "boolean", default: false },
+    secure: { type: "boolean", default: false },
   },
 });
 const { example, release } = values;
@@ -60,13 +60,13 @@ const { before, now } = await alternateDrills({
   runs,
   example,
   options: PHASES,
-  hasTls: values.tls,
+  isSecure: values.secure,
   describe: ({ status, exitCode }) => `${status.writeGapMs?.worst} ms, exit code ${exitCode}`,
 });
 
 const gapsMs = (drills: readonly ExampleDrill[]) =>
   drills.map(({ status }) => status.writeGapMs?.worst ?? null);
-await report(`drill-against-release-${example}${values.tls ? "-tls" : ""}`, [
+await report(`drill-against-release-${example}${values.secure ? "-secure" : ""}`, [
   timeBar(`median write gap, ${release}`, gapsMs(before), medianOfAll(gapsMs(before)), null),
   timeBar("median write gap, now", gapsMs(now), medianOfAll(gapsMs(now)), null),
   ratioBar("median write gap, ratio", gapsMs(now), gapsMs(before), GAP_RATIO_MAX),

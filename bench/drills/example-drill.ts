@@ -71,8 +71,8 @@ export interface AlternatingDrills {
   readonly runs: number;
   readonly example: string;
   readonly options?: readonly string[];
-  /** Whether this clone uses TLS, which the release's labs cannot. */
-  readonly hasTls: boolean;
+  /** Whether this clone uses TLS and passwords, which the release's labs cannot. */
+  readonly isSecure: boolean;
   /** The progress line of a finished run. */
   readonly describe: (run: ExampleDrill) => string;
 }
@@ -83,7 +83,7 @@ export async function alternateDrills({
   runs,
   example,
   options,
-  hasTls,
+  isSecure,
   describe,
 }: AlternatingDrills) {
   const built = await earlierRelease(release);
@@ -91,7 +91,9 @@ export async function alternateDrills({
   await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-plan-"));
   const plan = join(directory.path, "plan.yaml");
   const shortest = withShortestTolerance(await loadPlan(`examples/${example}.yaml`));
-  await writeFile(plan, formatPlan({ ...shortest, certificates: hasTls ? "required" : "none" }));
+  const mode = isSecure ? "required" : "none";
+  const workload = { ...shortest.workload, ledgerPassword: mode } as const;
+  await writeFile(plan, formatPlan({ ...shortest, workload, certificates: mode }));
   async function drill(build: string | null): Promise<ExampleDrill> {
     const run = await runExampleDrill(build, example, options, build === null ? { plan } : {});
     progress(`${build === null ? "now" : release}: ${describe(run)}`);
