@@ -16,7 +16,7 @@ const ADD_MAX_MS = 60_000;
 
 /** True for the output of `openssl rand -base64 30`, and for a password that is derived from a join token. Pure. */
 export const looksRandom = (password: string): boolean =>
-  /^[\w+/=]{40,}$/.test(password) && new Set(password).size >= CHARACTERS_MIN;
+  /^[A-Za-z0-9+/=]{40,}$/.test(password) && new Set(password).size >= CHARACTERS_MIN;
 
 const littleEndian = (bytes: Uint8Array): bigint =>
   BigInt(`0x${Buffer.from(bytes).reverse().toString("hex")}`);
@@ -65,6 +65,8 @@ export async function replaceFirstKey(
   const { id, text } = quickKeyFile(masterKey, password);
   await withTimeout(ADD_MAX_MS, signal, (deadline) => files.add(`keys/${id}`, text, deadline));
   const { stdout: listed } = await read(["list", "keys", `--key-hint=${id}`], signal, {});
-  for (const other of listed.match(/^[0-9a-f]{64}$/gm) ?? [])
-    if (other !== id) await call(["key", "remove", other, `--key-hint=${id}`], signal);
+  const [first, ...more] = (listed.match(/^[0-9a-f]{64}$/gm) ?? []).filter((other) => other !== id);
+  // Any further key is not from this initialisation, and may be all that opens an earlier repository's data.
+  if (first !== undefined && more.length === 0)
+    await call(["key", "remove", first, `--key-hint=${id}`], signal);
 }
