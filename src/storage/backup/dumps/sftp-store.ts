@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { usageError } from "../../../core/outcome.ts";
 import { hostCannotTestError } from "../../../engines/backup/rehearsal-contract.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
-import { parseSftpAddress } from "../repository/sftp-address.ts";
+import { parseSftpAddress, quoteSftpPath } from "../repository/sftp-address.ts";
 import type { DumpContext, DumpPlace } from "./contract.ts";
 import type { StoredEntry } from "./items.ts";
 import { splitPattern } from "./pattern.ts";
@@ -21,9 +21,6 @@ const LISTING_MAX_BYTES = 256 * 2 ** 20;
 /** With -n, the client formats each line itself, whatever the server is. */
 const LISTED = /^([-dl])\S+ +\S+ +\S+ +\S+ +(\d+) (\w{3} +\d+) +(?:(\d\d:\d\d)|(\d{4})) (.+)$/;
 const MINUTE_MS = 60_000;
-
-/** sftp takes wildcards in quotes literally. */
-const quote = (path: string): string => `"${path.replaceAll(/["\\]/g, "\\$&")}"`;
 
 /** Pure. A listing has the minute of a recent file, and the day of any other. The result is the end of that period. */
 export function parseListedTime(
@@ -72,8 +69,8 @@ export async function openSftpPlace(address: string, context: DumpContext): Prom
 
   async function listLevel(directories: readonly string[]): Promise<StoredEntry[]> {
     const output = await run([
-      `cd ${quote(root)}`,
-      ...directories.map((name) => `ls -lan ${quote(`./${name}`)}`),
+      `cd ${quoteSftpPath(root)}`,
+      ...directories.map((name) => `ls -lan ${quoteSftpPath(`./${name}`)}`),
     ]);
     const nowMs = Date.parse(context.clock.wall());
     return output.split("\n").flatMap((line) => {
@@ -108,11 +105,11 @@ export async function openSftpPlace(address: string, context: DumpContext): Prom
         return entries;
       },
       async fetch(items, directory) {
-        const commands = [`cd ${quote(root)}`];
+        const commands = [`cd ${quoteSftpPath(root)}`];
         for (const { name, isDirectory } of items.flatMap(({ entries }) => entries)) {
           const local = join(directory, name);
           await makeDirectory(isDirectory ? local : dirname(local));
-          if (!isDirectory) commands.push(`get ${quote(`./${name}`)} ${quote(local)}`);
+          if (!isDirectory) commands.push(`get ${quoteSftpPath(`./${name}`)} ${quoteSftpPath(local)}`);
         }
         await run(commands);
         return directory;

@@ -8,7 +8,7 @@ import { fileSize, listDirectory, writeFileAtomic } from "../../../platform/runt
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { type Environment, openBucket } from "../s3/bucket.ts";
 import { READER_GRACE_MS, RESTIC_LONG_TIMEOUT_MS, type ResticCalls } from "./restic-calls.ts";
-import { parseSftpAddress } from "./sftp-address.ts";
+import { parseSftpAddress, quoteSftpPath } from "./sftp-address.ts";
 
 /** A line of sftp's `ls -ln`: mode, links, owner, group, size, time and path. */
 const SFTP_ENTRY = /^-\S+ +\S+ +\S+ +\S+ +(\d+) .* (\S+)$/gm;
@@ -27,6 +27,7 @@ export interface RepositoryFiles {
 const directoryFiles = (root: string): RepositoryFiles => ({
   async sizes(directories) {
     const sizes = new Map<string, number | null>();
+    // restic reports a directory that cannot be read.
     for (const directory of directories)
       for (const name of await listDirectory(join(root, directory)).catch(ifMissingOrForbidden([])))
         sizes.set(`${directory}/${name}`, await fileSize(join(root, directory, name)));
@@ -34,8 +35,6 @@ const directoryFiles = (root: string): RepositoryFiles => ({
   },
   add: (path, text) => writeFileAtomic(join(root, path), text, FILE_MODE),
 });
-
-const quoted = (path: string): string => `"${path.replaceAll('"', '\\"')}"`;
 
 function sftpFiles(address: string, { fail }: ResticCalls): RepositoryFiles {
   async function run(commands: readonly string[], signal: AbortSignal): Promise<string> {
@@ -52,7 +51,7 @@ function sftpFiles(address: string, { fail }: ResticCalls): RepositoryFiles {
     const { code, stdout, stderr } = await runCommand(argv, {
       signal,
       timeoutMs: RESTIC_LONG_TIMEOUT_MS,
-      input: `${[`cd ${quoted(path || ".")}`, ...commands].join("\n")}\n`,
+      input: `${[`cd ${quoteSftpPath(path || ".")}`, ...commands].join("\n")}\n`,
       outputMaxBytes: LISTED_MAX_BYTES,
       graceMs: READER_GRACE_MS,
     });
@@ -71,7 +70,7 @@ function sftpFiles(address: string, { fail }: ResticCalls): RepositoryFiles {
       await using staging = await mkdtempDisposable(join(tmpdir(), "outlast-"));
       const file = join(staging.path, "file");
       await writeFileAtomic(file, text, FILE_MODE);
-      await run([`put -p -f ${quoted(file)} ${path}-tmp`, `rename ${path}-tmp ${path}`], signal);
+      await run([`put -p -f ${quoteSftpPath(file)} ${path}-tmp`, `rename ${path}-tmp ${path}`], signal);
     },
   };
 }

@@ -31,3 +31,6 @@ export function sftpSshArguments(address: string): readonly string[] | null {
     "sftp",
   ];
 }
+
+/** For a command of OpenSSH's sftp, which takes wildcards in quotes literally. */
+export const quoteSftpPath = (path: string): string => `"${path.replaceAll(/["\\]/g, "\\$&")}"`;
