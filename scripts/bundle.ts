@@ -28,6 +28,7 @@ const ENTRIES = {
   "dns-worker-thread": "src/network/balancer/dns/dns-worker-thread.ts",
   "file-helper": "src/engines/files/target/file-helper.ts",
   "packing-thread": "src/storage/backup/repository/packing-thread.ts",
+  "segment-thread": "src/engines/postgresql/backup/wal/segment-thread.ts",
 };
 /** Fastify loads these only for JSON schemas and `inject`. In the bundle, every service would keep their text in memory. */
 const UNUSED_PACKAGES = [

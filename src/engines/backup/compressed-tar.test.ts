@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import { createReadStream } from "node:fs";
 import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { removeTree } from "../../platform/runtime/files/files.ts";
+import { seededRandom } from "../../platform/runtime/random.ts";
 import { runCommandOk } from "../../platform/runtime/process.ts";
-import { compressTar, decompressTar } from "./compressed-tar.ts";
-import { captureTarMember } from "./tar-member.ts";
-import { splitTar } from "./tar-chunks.ts";
+import { compressTar } from "./compressed-tar.ts";
+import { decompressPieces } from "./zstd-pieces.ts";
+import { splitTar, type WantedMember } from "./tar-chunks.ts";
 
 const LARGE = 2_500_000;
 const BLOCK = 512;
@@ -30,16 +30,26 @@ async function all<T>(stream: AsyncIterable<T>): Promise<T[]> {
   for await (const one of stream) found.push(one);
   return found;
 }
-async function packedInParts(tar: Buffer, partBytes: number): Promise<Buffer[]> {
+function split(tar: Buffer, readBytes: number, wanted?: WantedMember) {
+  let at = 0;
+  return splitTar((into) => {
+    const count = tar.subarray(at, at + readBytes).copy(into);
+    at += count;
+    return count;
+  }, wanted);
+}
+const pieces = (...input: Parameters<typeof split>) =>
+  Array.from(split(...input), ({ bytes }) => Buffer.from(bytes));
+function packedInParts(tar: Buffer, partBytes: number): Buffer[] {
   const parts: Uint8Array[][] = [[]];
-  for await (const bytes of compressTar(inChunks(tar, 70_000), partBytes))
+  for (const bytes of compressTar(split(tar, 70_000), partBytes))
     if (bytes === "next-part") parts.push([]);
     else parts.at(-1)?.push(bytes);
   return parts.map((part) => Buffer.concat(part));
 }
-const packed = async (tar: Buffer) => Buffer.concat(await packedInParts(tar, LARGE / 2));
+const packed = (tar: Buffer) => Buffer.concat(packedInParts(tar, LARGE / 2));
 const unpacked = async (stream: Buffer, bytes: number) =>
-  Buffer.concat(await all(decompressTar(inChunks(stream, bytes), () => undefined)));
+  Buffer.concat(await all(decompressPieces(inChunks(stream, bytes))));
 
 const TAR = Buffer.concat([
   member("small", 10),
@@ -50,29 +60,25 @@ const TAR = Buffer.concat([
 ]);
 
 test("compressed data is restored, however the stream is chunked", async () => {
-  const stream = await packed(TAR);
+  const stream = packed(TAR);
   for (const bytes of [997, 4_096, stream.length])
     assert.ok((await unpacked(stream, bytes)).equals(TAR), `${bytes} at a time`);
-  assert.equal((await packed(Buffer.alloc(0))).length, 0);
+  assert.equal(packed(Buffer.alloc(0)).length, 0);
   const noTar = Buffer.from("not a tar at all".repeat(100_000));
-  assert.ok((await unpacked(await packed(noTar), 4_096)).equals(noTar));
+  assert.ok((await unpacked(packed(noTar), 4_096)).equals(noTar));
 });
 
 test("a truncated or invalid stream is refused", async () => {
-  const stream = await packed(TAR);
+  const stream = packed(TAR);
   for (const length of [5, 300, stream.length - 1])
     await assert.rejects(unpacked(stream.subarray(0, length), 4_096), /truncated/);
   await assert.rejects(unpacked(TAR, 4_096), /invalid header/);
 });
 
-test("a large file yields the same pieces, whatever precedes it", async () => {
+test("a large file yields the same pieces, whatever precedes it", () => {
   const later = Buffer.concat([member("new", 3_000), member("longer", 61_000), TAR]);
-  const before = new Set(
-    (await all(splitTar(inChunks(TAR, 70_000)))).map(({ parts }) => Buffer.concat(parts).toString("hex")),
-  );
-  const after = (await all(splitTar(inChunks(later, 9_999)))).map(({ parts }) =>
-    Buffer.concat(parts).toString("hex"),
-  );
+  const before = new Set(pieces(TAR, 70_000).map((piece) => piece.toString("hex")));
+  const after = pieces(later, 9_999).map((piece) => piece.toString("hex"));
   assert.equal(
     after.filter((chunk) => !before.has(chunk)).length,
     1,
@@ -80,12 +86,27 @@ test("a large file yields the same pieces, whatever precedes it", async () => {
   );
 });
 
-test("a member is captured while the tar stream passes through unchanged", async () => {
-  for (const chunk of [997, TAR.length]) {
+test("a member is captured while the tar stream passes through unchanged", () => {
+  for (const [name, bytes] of [
+    ["last", 700],
+    ["large", LARGE],
+  ] as const) {
     const found: Buffer[] = [];
-    const passed = await all(captureTarMember(inChunks(TAR, chunk), "last", (one) => void found.push(one)));
+    const passed = pieces(TAR, 997, { name, onContent: (part) => void found.push(Buffer.from(part)) });
     assert.ok(Buffer.concat(passed).equals(TAR));
-    assert.deepEqual(found, [member("last", 700).subarray(BLOCK, BLOCK + 700)]);
+    assert.ok(Buffer.concat(found).equals(member(name, bytes).subarray(BLOCK, BLOCK + bytes)));
+  }
+});
+
+test("members of any sizes pass through unchanged, also if the stream ends early", () => {
+  const edges = [0, 512, 2 ** 16, 2 ** 20, 2 ** 21];
+  for (let seed = 1; seed <= 40; seed += 1) {
+    const random = seededRandom(seed);
+    const near = () => Math.max(0, random.pick(edges) + random.pick([-513, -512, -1, 0, 1]));
+    const sizes = Array.from({ length: 30 }, () => (random.next() < 0.8 ? 2 ** 16 - 512 : near()));
+    const tar = Buffer.concat(sizes.map((bytes) => member("file", bytes)));
+    for (const whole of [tar, tar.subarray(0, Math.floor(random.next() * tar.length))])
+      assert.ok(Buffer.concat(pieces(whole, 9_999)).equals(whole), `seed ${seed}`);
   }
 });
 
@@ -95,7 +116,7 @@ test("each part is a valid tar, even if a long name has a header of its own", as
   const names = ["a", "b", "c", "d"].map((letter) => letter.repeat(150));
   for (const name of names) await writeFile(join(root, name), Buffer.alloc(LARGE, name));
   await runCommandOk(["tar", "--create", "--file", "all.tar", ...names], { cwd: root });
-  const parts = await packedInParts(await readFile(join(root, "all.tar")), 1);
+  const parts = packedInParts(await readFile(join(root, "all.tar")), 1);
   const listed: string[] = [];
   for (const part of parts) {
     await writeFile(join(root, "part.tar"), await unpacked(part, 4_096));
@@ -104,9 +125,9 @@ test("each part is a valid tar, even if a long name has a header of its own", as
   assert.deepEqual(listed, [...names, ""]);
 });
 
-test("parts grow with the backup, so their number stays small", async () => {
+test("parts grow with the backup, so their number stays small", () => {
   const tar = Buffer.concat(Array.from({ length: 400 }, (_, at) => member(`file ${at}`, 70_000)));
-  const { length } = await packedInParts(tar, 70_000);
+  const { length } = packedInParts(tar, 70_000);
   assert.ok(length > 10 && length < 50, String(length));
 });
 
@@ -116,7 +137,7 @@ test("headers written by tar are parsed", async () => {
     await mkdir(join(root, "in"));
     await writeFile(join(root, "in", "large"), Buffer.alloc(LARGE, "x"));
     await runCommandOk(["tar", "--create", "--file", join(root, "a.tar"), "--directory", root, "in"]);
-    const chunks = await all(splitTar(createReadStream(join(root, "a.tar"))));
+    const chunks = pieces(await readFile(join(root, "a.tar")), LARGE);
     assert.equal(chunks.length, 1 + Math.ceil(LARGE / 2 ** 20) + 1, "its folder, it, and the end");
   } finally {
     await removeTree(root);

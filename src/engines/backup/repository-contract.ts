@@ -68,15 +68,20 @@ export interface BackupRepository {
     signal: AbortSignal,
   ): Promise<StoredSnapshot & { readonly unreadableFiles: string | null }>;
   /**
-   * Restores a `storeLiveDirectory` snapshot under its own name in `targetDirectory`, which may contain files from an interrupted attempt.
-   * With `deletesOthers`, those may be from another snapshot.
+   * Restores a stored directory under its own name in `targetDirectory`, which may contain files from an interrupted attempt.
+   * With `deletesOthers`, those may be from another snapshot. With `needsOnlyContents`, an owner or attribute that cannot be set is no failure.
    */
   restoreDirectory(
     snapshot: string,
     targetDirectory: string,
     signal: AbortSignal,
-    options?: { readonly deletesOthers: boolean },
+    options?: Pick<PipelineOptions, "progress"> & {
+      readonly deletesOthers?: boolean;
+      readonly needsOnlyContents?: boolean;
+    },
   ): Promise<void>;
+  /** The total size of the snapshots' files. */
+  readonly storedBytes?: (snapshots: readonly string[], signal: AbortSignal) => Promise<number>;
   /** Adds a record to the catalogue. Stored data without a record is not a backup. */
   storeRecord(record: BackupRecord, signal: AbortSignal): Promise<void>;
   /** The records on this host only, for when `storeRecord` fails. `records` lists them too. */
@@ -96,8 +101,8 @@ export interface BackupRepository {
     options: PipelineOptions & { readonly transform?: StreamTransform; readonly isDirect?: boolean },
   ): Promise<void>;
   /**
-   * Deletes these records with their data, and any data that has had no record for a day. With `prune`, also prunes
-   * unreferenced data, which is slow and locks the repository. Deletes nothing, and throws BACKUP_RECORD_UNREADABLE,
+   * Deletes these records with their data, and any data that has had no record for a day. With `prune`, or if the index has become
+   * fragmented, also prunes unreferenced data, which is slow and locks the repository. Deletes nothing, and throws BACKUP_RECORD_UNREADABLE,
    * unless the whole catalogue was read without a warning.
    */
   drop(ids: readonly string[], prune: boolean, signal: AbortSignal): Promise<void>;

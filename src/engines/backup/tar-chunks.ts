@@ -1,60 +1,69 @@
 // Splits a tar stream into pieces that the repository can deduplicate after compression. A large file always starts a
 // new piece and is split at the same offsets, so its pieces do not depend on what precedes it.
-import { sizedStreamReader, joinBufferParts, type BufferParts } from "./stream-reader.ts";
+import { PIECE_BYTES } from "./zstd-pieces.ts";
 
-export const TAR_BLOCK_BYTES = 512;
+const BLOCK_BYTES = 512;
+const NAME_BYTES = 100;
 const SIZE = { at: 124, end: 136 } as const;
-/** A few hundred kilobytes after compression, so that one repository chunk holds one or two pieces. */
-const CHUNK_BYTES = 2 ** 20;
+const TYPE_FLAG_OFFSET = 156;
 /** A smaller file shares a piece with its neighbours. */
 const LARGE_BYTES = 2 ** 16;
-/** The upper bound on the size of a piece. */
-export const TAR_CHUNK_MAX_BYTES = CHUNK_BYTES + LARGE_BYTES + TAR_BLOCK_BYTES;
 
-const TYPE_FLAG_OFFSET = 156;
-/** Other header types may describe the member that follows. */
-const isFile = (header: Buffer): boolean =>
-  header[TYPE_FLAG_OFFSET] === 0x30 || header[TYPE_FLAG_OFFSET] === 0;
+/** Reads into the buffer, and returns the number of bytes, which is 0 only at the end of the stream. */
+export type ReadBytes = (into: Buffer) => number;
 
 export interface TarChunk {
-  readonly parts: BufferParts;
+  /** Valid until the next piece is requested. Copying and allocating would cost as much as compressing. */
+  readonly bytes: Buffer;
   /** The rest of the stream after this piece is a valid tar of its own. */
   readonly endsFile: boolean;
 }
 
-export async function* splitTar(tar: AsyncIterable<Buffer>): AsyncGenerator<TarChunk> {
-  await using input = sizedStreamReader(tar);
-  let smallFileParts: Buffer[] = [];
-  let smallBytes = 0;
-  let endsFile = false;
+/** A small member whose content the caller needs. */
+export interface WantedMember {
+  readonly name: string;
+  onContent(part: Buffer): void;
+}
+
+export function* splitTar(read: ReadBytes, wanted?: WantedMember): Generator<TarChunk> {
+  const piece = Buffer.allocUnsafeSlow(PIECE_BYTES + LARGE_BYTES + BLOCK_BYTES);
+  let [length, endsFile] = [0, false];
+  function append(bytes: number): Buffer {
+    const [start, end] = [length, length + bytes];
+    for (let count = -1; length < end && count !== 0; length += count)
+      count = read(piece.subarray(length, end));
+    return piece.subarray(start, length);
+  }
   while (true) {
-    const header = joinBufferParts(await input.take(TAR_BLOCK_BYTES));
-    const { paddedBytes: bytes } = tarContentBytes(header);
-    if (smallBytes > 0 && (header.length === 0 || bytes >= LARGE_BYTES || smallBytes >= CHUNK_BYTES)) {
-      yield { parts: smallFileParts, endsFile };
-      [smallFileParts, smallBytes] = [[], 0];
+    const pendingBytes = length;
+    const header = append(BLOCK_BYTES);
+    const { name, bytes, paddedBytes, isFile } = parseHeader(header);
+    const isLarge = paddedBytes >= LARGE_BYTES;
+    if (pendingBytes > 0 && (header.length === 0 || isLarge || pendingBytes >= PIECE_BYTES)) {
+      yield { bytes: piece.subarray(0, pendingBytes), endsFile };
+      length = header.copy(piece);
     }
     if (header.length === 0) return;
-    endsFile = bytes > 0 && isFile(header);
-    if (bytes < LARGE_BYTES) {
-      smallFileParts.push(header, ...(await input.take(bytes)));
-      smallBytes += TAR_BLOCK_BYTES + bytes;
-      continue;
-    }
-    for (let remainingBytes = bytes; remainingBytes > 0; remainingBytes -= CHUNK_BYTES) {
-      const parts = await input.take(Math.min(CHUNK_BYTES, remainingBytes));
-      if (remainingBytes === bytes) parts.unshift(header);
-      if (parts.length > 0) yield { parts, endsFile: endsFile && remainingBytes <= CHUNK_BYTES };
+    endsFile = bytes > 0 && isFile;
+    for (let offset = 0; offset < paddedBytes; offset += PIECE_BYTES) {
+      const content = append(Math.min(PIECE_BYTES, paddedBytes - offset));
+      if (name === wanted?.name) wanted?.onContent(content.subarray(0, bytes - offset));
+      if (!isLarge || length === 0) break;
+      yield { bytes: piece.subarray(0, length), endsFile: endsFile && offset + PIECE_BYTES >= paddedBytes };
+      length = 0;
     }
   }
 }
 
-/**
- * `paddedBytes` includes the padding of the last block. Returns 0 for a block that is not a header, since splitting
- * elsewhere is harmless.
- */
-export function tarContentBytes(header: Buffer): { readonly bytes: number; readonly paddedBytes: number } {
-  const bytes = Number.parseInt(header.toString("latin1", SIZE.at, SIZE.end).replaceAll("\0", " "), 8);
-  if (!Number.isSafeInteger(bytes) || bytes <= 0) return { bytes: 0, paddedBytes: 0 };
-  return { bytes, paddedBytes: Math.ceil(bytes / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES };
+/** A block that is not a header counts as an empty member, since splitting elsewhere is harmless. */
+function parseHeader(header: Buffer) {
+  const size = Number.parseInt(header.toString("latin1", SIZE.at, SIZE.end).replaceAll("\0", " "), 8);
+  const bytes = Number.isSafeInteger(size) && size > 0 ? size : 0;
+  return {
+    name: header.toString("latin1", 0, NAME_BYTES).split("\0", 1)[0],
+    bytes,
+    paddedBytes: Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES,
+    // Other header types may describe the member that follows.
+    isFile: header[TYPE_FLAG_OFFSET] === 0x30 || header[TYPE_FLAG_OFFSET] === 0,
+  };
 }

@@ -1,8 +1,8 @@
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 
-const REPORT_INTERVAL_MS = 5_000;
+export const REPORT_INTERVAL_MS = 5_000;
 
-/** Returns a callback that reports the bytes transferred and the throughput every few seconds. */
+/** Returns a callback that reports the bytes that a backup has read, and the throughput every few seconds. */
 export function transferProgressReporter(progress: (line: string) => void): (bytes: number) => void {
   const startMs = clock.nowMs();
   let lastReportMs = startMs;

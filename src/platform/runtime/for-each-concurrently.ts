@@ -5,6 +5,7 @@ const CONCURRENCY = 16;
 export async function forEachConcurrently<T>(
   items: readonly T[],
   action: (item: T) => Promise<void>,
+  concurrency = CONCURRENCY,
 ): Promise<void> {
   const next = items.values();
   let hasFailed = false;
@@ -17,6 +18,6 @@ export async function forEachConcurrently<T>(
       });
     }
   };
-  for (const result of await Promise.allSettled(Array.from({ length: CONCURRENCY }, work)))
+  for (const result of await Promise.allSettled(Array.from({ length: concurrency }, work)))
     if (result.status === "rejected") throw result.reason;
 }

@@ -35,9 +35,10 @@ export async function takeBackupNow(
   const context = { repository, signal, progress: printProgress };
   const [wasRepaired, listed] = await Promise.all([
     repairAfterDataLoss(context),
-    repository.records(workload, signal),
+    repository.records(null, signal),
   ]);
-  const records = wasRepaired ? await repository.records(workload, signal) : listed;
+  const allRecords = wasRepaired ? await repository.records(null, signal) : listed;
+  const records = allRecords.filter((each) => each.workload === workload);
   const record = await driver.takeBackup({
     ...context,
     repository: forNextBaseBackup(repository, records),
@@ -52,11 +53,8 @@ export async function takeBackupNow(
   printLine(
     `${record.id}  ${[formatBackupSize(record.bytes), ...describeIncrement(record)].join(", ")} in ${(record.tookMs / 1_000).toFixed(1)} s, consistent at ${record.at}`,
   );
-  const [current] = await Promise.all([
-    repository.records(null, signal),
-    repository.objectLock?.renew(signal).catch(warnIfLockUnknown),
-  ]);
-  await readBackIfDamaged(record, current, context);
+  await repository.objectLock?.renew(signal).catch(warnIfLockUnknown);
+  await readBackIfDamaged(record, allRecords, context);
   printProgress("next: verify this backup with 'outlast restore', which does not touch the live database");
 }
 

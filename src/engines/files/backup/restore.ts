@@ -4,6 +4,7 @@ import { OutlastError } from "../../../core/outcome.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
 import type { RestoreResult, RestoreTask } from "../../backup/contract.ts";
+import { withFetchProgress } from "../../backup/fetch-progress.ts";
 import { translateDiskFull } from "../../backup/full-disk.ts";
 import { invalidQueryError } from "../../backup/validation-query.ts";
 import { UNRECORDED_STEPS } from "../../backup/restore-directory.ts";
@@ -26,7 +27,8 @@ export async function restoreFiles(task: RestoreTask): Promise<RestoreResult> {
   const startedMs = clock.nowMs();
   if (resumableSteps.inPlaceState()?.stage === "arrived")
     await resumableSteps.startOver("it was interrupted while moving files into place");
-  if (resumableSteps.inPlaceState()?.stage !== "whole") await fetchFiles(task);
+  if (resumableSteps.inPlaceState()?.stage !== "whole")
+    await fetchFiles(withFetchProgress(task, [task.choice.backup]));
   if (process.getuid?.() !== 0 && task.isRestoreTest !== true) task.progress(WITHOUT_ROOT_WARNING);
   const counts = queries.map(() => 0);
   let [files, bytes] = [0, 0];

@@ -7,6 +7,7 @@
 import type { Thread } from "../threads.ts";
 import { openPipe, type Pipe, widenPipe } from "./pipe.ts";
 import type { DataPath, Pipeline, PipelineStage } from "./pipeline.ts";
+import { releaseBuffers } from "./release-buffers.ts";
 
 export type StreamTransform = (chunks: AsyncIterable<Buffer>) => AsyncIterable<Uint8Array>;
 
@@ -40,6 +41,7 @@ export const copyPath =
       for await (const chunk of output as AsyncIterable<Buffer>) {
         bytes += chunk.length;
         pipeline.progress(bytes);
+        releaseBuffers(chunk.length);
         yield chunk;
       }
     }

@@ -83,7 +83,7 @@ export async function runPipeline<Result>(
       use: (resource) => resources.use(resource),
       async startSource(stdout) {
         const stage = await start(source, "ignore", stdout);
-        if (stdout !== "pipe") resources.use(watchBytesWritten(stage, progress));
+        if (stdout !== "pipe") resources.use(watchBytesWritten(stage.process, progress));
         return stage;
       },
       async startSink(stdin) {
@@ -142,12 +142,15 @@ function abbreviate(stderr: string): string {
 }
 
 /** Reports every second how many bytes the process has written, if /proc provides that. */
-function watchBytesWritten(stage: PipelineStage, progress: (bytes: number) => void): AsyncDisposable {
+export function watchBytesWritten(
+  { pid }: ManagedProcess["process"],
+  progress: (bytes: number) => void,
+): AsyncDisposable {
   const stopped = new AbortController();
   async function poll(): Promise<void> {
     while (!stopped.signal.aborted) {
       await clock.sleep(POLL_MS, stopped.signal);
-      const io = await readText(`/proc/${stage.process.pid}/io`).catch(ifProcessHidden(null));
+      const io = await readText(`/proc/${pid}/io`).catch(ifProcessHidden(null));
       const written = /^wchar: (\d+)$/m.exec(io ?? "")?.[1];
       if (written !== undefined && written !== "0") progress(Number(written));
     }

@@ -4,7 +4,7 @@ import { readSync, writeSync } from "node:fs";
 import { handleThreadRequests, lowerThreadPriority } from "../../../platform/runtime/threads.ts";
 import { BACKUP_NICE } from "./nice.ts";
 import { compressTar } from "../../../engines/backup/compressed-tar.ts";
-import { captureTarMember } from "../../../engines/backup/tar-member.ts";
+import { splitTar } from "../../../engines/backup/tar-chunks.ts";
 import type { TarPacking } from "../../../engines/backup/repository-contract.ts";
 
 /** After `partBytes` the thread replies with `more`, and the next request supplies a new output. */
@@ -23,42 +23,35 @@ export interface PackedTarPart {
   readonly member: string | null;
 }
 
-/** Input buffers are allocated in slabs of this size, and views into them are passed on. */
-const SLAB_BYTES = 4 * 2 ** 20;
-const PIPE_BYTES = 2 ** 20;
-/** The minimum size of a read request. */
-const READ_BYTES = 2 ** 16;
-
 function beginPacking({
   input,
   isReading,
   member,
   partBytes,
-}: TarPackingTask): (output: number) => Promise<PackedTarPart> {
+}: TarPackingTask): (output: number) => PackedTarPart {
   let bytes = 0;
-  let memberContent: string | null = null;
-  async function* read(): AsyncGenerator<Buffer> {
-    for (let [slab, offset] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0]; ; ) {
-      if (offset + READ_BYTES > SLAB_BYTES) [slab, offset] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0];
-      Atomics.store(isReading, 0, 1);
-      const bytesRead = readSync(input, slab, offset, Math.min(PIPE_BYTES, SLAB_BYTES - offset), null);
-      Atomics.store(isReading, 0, 0);
-      if (bytesRead === 0) return;
-      yield slab.subarray(offset, offset + bytesRead);
-      offset += bytesRead;
-      bytes += bytesRead;
-    }
+  const memberParts: Buffer[] = [];
+  function read(into: Buffer): number {
+    Atomics.store(isReading, 0, 1);
+    const bytesRead = readSync(input, into);
+    Atomics.store(isReading, 0, 0);
+    bytes += bytesRead;
+    return bytesRead;
   }
-  const tar =
-    member === null
-      ? read()
-      : captureTarMember(read(), member, (content) => void (memberContent = content.toString()));
-  const packed = compressTar(tar, partBytes);
-  return async (output) => {
+  const onContent = (part: Buffer) => void memberParts.push(Buffer.from(part));
+  const packed = compressTar(
+    splitTar(read, member === null ? undefined : { name: member, onContent }),
+    partBytes,
+  );
+  return (output) => {
     while (true) {
-      const { done, value } = await packed.next();
+      const { done, value } = packed.next();
       if (done === true || value === "next-part")
-        return { more: done !== true, bytes, member: memberContent };
+        return {
+          more: done !== true,
+          bytes,
+          member: memberParts.length === 0 ? null : Buffer.concat(memberParts).toString(),
+        };
       for (let offset = 0; offset < value.length; ) offset += writeSync(output, value, offset);
     }
   };

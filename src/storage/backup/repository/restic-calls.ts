@@ -9,6 +9,7 @@ import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { readText, fileSize } from "../../../platform/runtime/files/files.ts";
+import { watchBytesWritten } from "../../../platform/runtime/pipeline/pipeline.ts";
 import { type CommandResult, runCommand, type RunCommandOptions } from "../../../platform/runtime/process.ts";
 import type { Environment } from "../s3/bucket.ts";
 import { mayHaveForeignLock } from "./foreign-locks.ts";
@@ -36,6 +37,8 @@ export interface ResticOptions {
 
 export interface ResticCallOptions
   extends Pick<RunCommandOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes" | "onStderr" | "graceMs"> {
+  /** Called every second with the bytes that restic has written. */
+  readonly progress?: ((bytes: number) => void) | undefined;
   /** An exit code besides 0 that the caller handles itself. */
   readonly acceptedCode?: number;
   /** restic does not outlive this process, so the next restore finds nothing writing to its directory. */
@@ -63,6 +66,7 @@ const RETRIES_DELETED_FILE = /returned error, retrying after .*(?:no such file|d
 /** That includes the lock of a process that ends while this one checks the locks, which it does before anything else. */
 const RETRIES_RELEASED_LOCK = new RegExp(`Load\\(<lock/.*${RETRIES_DELETED_FILE.source}`);
 const RESTARTS = 5;
+const S3_CONNECTIONS = 32;
 const WRITING_COMMANDS = ["backup", "forget", "prune", "rebuild-index"];
 
 export function resticCalls(
@@ -84,6 +88,8 @@ export function resticCalls(
       ? { AWS_SHARED_CREDENTIALS_FILE: resolve(location.credentialsFile) }
       : {}),
   };
+  /** For commands that need a round trip for each small file or megabyte. Those that hold whole pack files keep restic's five. */
+  const manyConnections = location.kind === "s3" ? [`--option=s3.connections=${S3_CONNECTIONS}`] : [];
   const fail = (output: string) => new OutlastError(repositoryFailure(output, where));
   const noResponse = (ms: number) => fail(`no response within ${ms / 1_000} s: i/o timeout`);
   const command = (...args: readonly string[]) => [
@@ -162,11 +168,15 @@ export function resticCalls(
     if (WRITING_COMMANDS.includes(args[0] ?? "")) await refuseRootInServiceRepository(location, signal);
     const argv =
       options.diesWithParent === true ? withParentDeathSignal(command(...args), "KILL") : command(...args);
-    const result = await watched(options, signal, (watchSignal, onSpawn) =>
+    await using meter = new AsyncDisposableStack();
+    const result = await watched(options, signal, (watchSignal, watch) =>
       runCommand(argv, {
         env,
         signal: watchSignal,
-        onSpawn,
+        onSpawn(child) {
+          watch(child);
+          if (options.progress !== undefined) meter.use(watchBytesWritten(child, options.progress));
+        },
         timeoutMs: CALL_TIMEOUT_MS,
         graceMs: GRACE_MS,
         ...options,
@@ -224,7 +234,7 @@ export function resticCalls(
   ): Promise<CommandResult> =>
     restarting([...args, "--no-lock"], signal, options, { on: RETRIES_DELETED_FILE });
 
-  return { where, env, cacheDirectory, fail, call, read, unlocking, command, watched };
+  return { where, env, cacheDirectory, fail, call, read, unlocking, command, watched, manyConnections };
 }
 
 /** Work on a directory's metadata does not show as I/O, and a transfer may wait hours for a checkpoint or an index build. Pure. */

@@ -57,7 +57,11 @@ async function lostPacks(calls: ResticCalls, limitMs: number, signal: AbortSigna
     };
     const options = { timeoutMs: RESTIC_LONG_TIMEOUT_MS, acceptedCode: CHECK_FAILED, onStderr: onOutput };
     const result = await calls
-      .read(["check", "--with-cache"], AbortSignal.any([signal, timeoutSignal]), options)
+      .read(
+        ["check", "--with-cache", ...calls.manyConnections],
+        AbortSignal.any([signal, timeoutSignal]),
+        options,
+      )
       .catch((cause: unknown) => {
         if (signal.aborted || !timeoutSignal.aborted) throw cause;
       });

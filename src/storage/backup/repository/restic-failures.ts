@@ -130,3 +130,11 @@ export function repositoryFailure(output: string, where: string): Failure {
     next: `${known?.next ?? "see restic's message for the cause; existing backups are not affected"}${canUndelete ? UNDELETE_ADVICE : ""}`,
   };
 }
+
+/** Whether a restore has failed only to set owners or extended attributes, as root does on NFS and in a user namespace. */
+export function hasOnlyMetadataErrors(output: string): boolean {
+  const [, count] = /^Fatal: There were (\d+) errors$/m.exec(output) ?? [];
+  return (
+    output.match(/^ignoring error for \S+: (?:\w+: )?(?:lchown|xattr\.\w+) /gm)?.length === Number(count)
+  );
+}

@@ -86,9 +86,14 @@ export async function listRepositoryFiles(
   return stdout.match(/^[0-9a-f]{64}$/gm) ?? [];
 }
 
-async function listOnce({ read, fail, where }: ResticCalls, workload: string | null, signal: AbortSignal) {
+async function listOnce(calls: ResticCalls, workload: string | null, signal: AbortSignal) {
+  const { read, fail, where, manyConnections } = calls;
   const filter = workload === null ? [] : ["--tag", `workload=${workload}`];
-  const { stdout, stderr } = await read(["snapshots", "--json", ...filter], signal, LISTING);
+  const { stdout, stderr } = await read(
+    ["snapshots", "--json", ...filter, ...manyConnections],
+    signal,
+    LISTING,
+  );
   if (LISTING_FAILED.test(stderr)) throw fail(stderr);
   const warning = stderr.split("\n").find((line) => line.trim() !== "" && !HARMLESS.test(line));
   const parsed = listingSchema

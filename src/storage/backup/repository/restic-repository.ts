@@ -16,6 +16,7 @@ import { repositoryObjectLock } from "../s3/object-lock.ts";
 import { DATA_LABEL_PREFIX, recordToLabels } from "./labels.ts";
 import {
   type ResticCallOptions,
+  READER_GRACE_MS,
   RESTIC_LONG_TIMEOUT_MS,
   requirePasswordFile,
   resticCalls,
@@ -25,8 +26,8 @@ import type { PackedTarPart } from "./packing-thread.ts";
 import { looksRandom, replaceFirstKey } from "./quick-key.ts";
 import { repositoryFiles } from "./repository-files.ts";
 import { checkRepository, findMissingData } from "./restic-check.ts";
-import { repositoryFailure } from "./restic-failures.ts";
-import { listForDeletion, listResticSnapshots } from "./restic-listing.ts";
+import { hasOnlyMetadataErrors, repositoryFailure } from "./restic-failures.ts";
+import { listForDeletion, listRepositoryFiles, listResticSnapshots } from "./restic-listing.ts";
 import { hasParallelRestore, restoresSparseFiles } from "./restic-binary.ts";
 import type { PeerCheck, WatchedRun } from "./restic-watchdog.ts";
 import { refuseRootInServiceRepository } from "./service-owner.ts";
@@ -37,17 +38,19 @@ import { BACKUP_NICE } from "./nice.ts";
 
 /** Runs restic at low priority, so that it does not slow down a database on the same host. */
 const LOW_PRIORITY = ["nice", "-n", String(BACKUP_NICE)] as const;
+const EXIT_FAILED = 1;
 /** restic's exit code for a snapshot that lacks files it could not read. */
 const EXIT_INCOMPLETE = 3;
 /** Pruning locks the repository, so each run repacks only a limited amount. */
 const REPACK_MAX = "2G";
-/** `restic dump` needs a round trip for each megabyte, and makes five requests at a time by default. */
-const DOWNLOADS_MAX = 16;
+/** Each archive batch adds two, every command loads them all, and only pruning merges them. */
+const INDEX_FILES_MAX = 2_000;
 /** Limits the length of the command line. */
 const FORGOTTEN_PER_CALL = 500;
 /** The longest that a timer allows, 24 days. The watchdog stops a transfer that makes no progress. */
 const TRANSFER_TIMEOUT_MS = 2 ** 31 - 1;
 
+const statsSchema = z.object({ total_size: z.number() });
 const summarySchema = z.object({ message_type: z.literal("summary"), snapshot_id: z.string() });
 
 const hasTakenAllInput: PeerCheck = ({ stdin }) =>
@@ -61,7 +64,6 @@ export function openResticRepository(
   const { restic, readFrom, env: userEnv = {} } = resticOptions;
   const calls = resticCalls({ storage: location, passwordFile }, resticOptions);
   const { where, env, fail, call, unlocking, command, watched } = calls;
-  const downloadOptions = location.kind === "s3" ? [`--option=s3.connections=${DOWNLOADS_MAX}`] : [];
   const files = repositoryFiles(location, userEnv, calls);
 
   /** Either program of a pipeline may fail. restic's failures are reported as repository errors. */
@@ -217,11 +219,21 @@ export function openResticRepository(
       const sparse = restoresSparseFiles(version) ? ["--sparse"] : [];
       const deletion =
         options?.deletesOthers === true && hasFiles && hasParallelRestore(version) ? ["--delete"] : [];
-      await call(["restore", "--no-lock", ...sparse, ...deletion, "--target", into, snapshot], signal, {
+      const args = ["restore", "--no-lock", ...sparse, ...deletion, "--target", into, snapshot];
+      const { code, stderr } = await call(args, signal, {
         timeoutMs: TRANSFER_TIMEOUT_MS,
         diesWithParent: true,
         isTransfer: true,
+        progress: options?.progress,
+        ...(options?.needsOnlyContents === true ? { acceptedCode: EXIT_FAILED } : {}),
       });
+      if (code !== 0 && !hasOnlyMetadataErrors(stderr)) throw fail(stderr);
+    },
+    async storedBytes(snapshots, signal) {
+      const { stdout } = await calls.read(["stats", "--json", ...snapshots], signal, {
+        graceMs: READER_GRACE_MS,
+      });
+      return statsSchema.parse(JSON.parse(stdout)).total_size;
     },
     async storeRecord(record, signal) {
       if (readFrom !== undefined)
@@ -233,7 +245,7 @@ export function openResticRepository(
     async stream(snapshot, file, to, options) {
       await requirePasswordFile(passwordFile, where);
       const argv = withParentDeathSignal(
-        command("dump", "--no-lock", ...downloadOptions, snapshot, file),
+        command("dump", "--no-lock", ...calls.manyConnections, snapshot, file),
         "KILL",
       );
       const from = { argv, env, name: restic };
@@ -250,7 +262,7 @@ export function openResticRepository(
           await call(["forget", ...stage.slice(offset, offset + FORGOTTEN_PER_CALL)], signal, {
             timeoutMs: RESTIC_LONG_TIMEOUT_MS,
           });
-      if (shouldPrune)
+      if (shouldPrune || (await listRepositoryFiles(calls, "index", signal)).length > INDEX_FILES_MAX)
         await call(["prune", `--max-repack-size=${REPACK_MAX}`], signal, {
           timeoutMs: RESTIC_LONG_TIMEOUT_MS,
         });

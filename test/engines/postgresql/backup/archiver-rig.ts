@@ -9,6 +9,7 @@ import { formatBranch } from "../../../../src/engines/backup/timeline-branch.ts"
 import type { LogArchiver } from "../../../../src/engines/backup/contract.ts";
 import { timestampToMicros } from "../../../../src/engines/backup/timestamp.ts";
 import { postgresqlBackupDriver as driver } from "../../../../src/engines/postgresql/backup/driver.ts";
+import { fetchWalBatch } from "../../../../src/engines/postgresql/backup/restore/fetch-wal.ts";
 import { scanWal } from "../../../../src/engines/postgresql/backup/wal/records.ts";
 import { openResticRepository } from "../../../../src/storage/backup/repository/restic-repository.ts";
 import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
@@ -175,9 +176,10 @@ export async function startArchiverRig(subnet: number) {
         return last;
       },
       /** The commit times by transaction id, read from the repository. Asserts that the WAL is whole up to the record's end. */
-      async commitsIn({ snapshot, branch, from, to }: BackupRecord) {
+      async commitsIn(log: BackupRecord) {
+        const { branch, from, to } = log;
         const into = await mkdtemp(join(directory, "batch-"));
-        await repository.restoreDirectory(snapshot, into, signal);
+        await fetchWalBatch({ repository, signal }, log, log, into, directory);
         const commits = new Map<number, number>();
         const wal = { directory: join(into, "log"), branch: branch ?? [], segmentBytes: SEGMENT_BYTES };
         const end = await scanWal(wal, { from, untilLsn: to, signal }, (event) => {

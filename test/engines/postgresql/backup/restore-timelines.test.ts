@@ -1,6 +1,6 @@
 // Restores across promotions, on a real PostgreSQL and a real repository.
 import assert from "node:assert/strict";
-import { readdir, readFile } from "node:fs/promises";
+import { cp, readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { fetchWalBatch } from "../../../../src/engines/postgresql/backup/restore/fetch-wal.ts";
@@ -112,7 +112,10 @@ test("the one batch that an earlier release kept of a switchover restores both t
   const { repository, signal, directory } = archive.task;
   const logs = (await archive.records()).filter(({ kind }) => kind === "log");
   const into = join(dirname(directory), "merged");
-  for (const log of logs) await fetchWalBatch(archive.task, log, log, into, directory);
+  for (const log of logs) {
+    await fetchWalBatch(archive.task, log, log, `${into}-part`, directory);
+    await cp(`${into}-part`, into, { recursive: true });
+  }
   const { snapshot } = await repository.storeDirectory(join(into, WAL_BATCH_DIR), { id: "earlier" }, signal);
   const newest = logs.find(({ line }) => line === 2);
   assert.ok(newest !== undefined);

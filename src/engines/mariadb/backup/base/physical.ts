@@ -63,14 +63,13 @@ export async function loadPhysicalBackup(
   spec: IsolatedMariadbSpec,
   task: Omit<RestoreTask, "queries">,
 ): Promise<void> {
-  const { choice, directory, repository, signal, progress } = task;
+  const { choice, directory, repository, signal } = task;
   const { backup } = choice;
   const tools = orThrow(await providePhysicalBackupTools(backup.version, task));
   const asOwner = (...argv: string[]) => asUnprivilegedUser(withParentDeathSignal(argv, "KILL"), directory);
   const extract = { argv: asOwner(tools.mbstream, "--extract", `--directory=${directory}`) };
   await repository.stream(backup.snapshot, `/${PHYSICAL_BACKUP_FILE}`, extract, {
     signal,
-    progress: transferProgressReporter(progress),
     isDirect: true,
   });
   const prepare = asOwner(tools.mariadbBackup, "--no-defaults", "--prepare", `--target-dir=${directory}`);

@@ -35,7 +35,7 @@ import {
 } from "../server-settings.ts";
 import { readStoredFile } from "../../../backup/stored-file.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
-import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
+import { withFetchProgress } from "../../../backup/fetch-progress.ts";
 
 export interface LoadedMariadbBackup extends IsolatedMariadbSpec {
   /** The range of the available binlog; null if there is only the base backup. */
@@ -131,10 +131,11 @@ async function loadDump(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "quer
   }
   const skipLoaded = await withoutTablesOf(server, progress);
   const transform = (dump: AsyncIterable<Buffer>) => withExactEvents(skipLoaded(recordMetadata(dump)));
-  const options = { signal, progress: transferProgressReporter(progress), transform };
-  await repository.stream(backup.snapshot, `/${DUMP_FILE}`, { argv }, options).catch((cause: unknown) => {
-    throw loadError(cause, backup.id);
-  });
+  await repository
+    .stream(backup.snapshot, `/${DUMP_FILE}`, { argv }, { signal, transform })
+    .catch((cause: unknown) => {
+      throw loadError(cause, backup.id);
+    });
   // The dump contains the source's own replication position, which is not the position of the backup.
   const gtidPosition = parseDumpGtid(head) ?? parseDumpGtid(tail);
   if (gtidPosition !== null) await server.query(`SET GLOBAL gtid_slave_pos = '${gtidPosition}'`);
@@ -163,7 +164,8 @@ async function loadBase(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "quer
   return await loadDump(spec, task);
 }
 
-export async function loadMariadbBackup(task: Omit<RestoreTask, "queries">): Promise<LoadedMariadbBackup> {
+export async function loadMariadbBackup(request: Omit<RestoreTask, "queries">): Promise<LoadedMariadbBackup> {
+  const task = withFetchProgress(request, [request.choice.backup, ...request.choice.logs]);
   const { choice, directory, repository, signal, resumableSteps = UNRECORDED_STEPS } = task;
   const { backup, logs } = choice;
   const series = backup.version.split(".").slice(0, 2).join(".");

@@ -7,9 +7,9 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
 import { WAL_PAGE_BYTES } from "../../data/control-data.ts";
 import { type BranchRecord, branchBatchesOf } from "./choose-branch.ts";
-import { walMarkStart, rangeOfWalMark } from "../wal/mark.ts";
+import { walMarkStart, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
-import { spooledWalMark, type WalSpool, type StagedBatch, stageBatch } from "./spool.ts";
+import { contiguousRange, spooledWalMark, type WalSpool, stageBatch, walDirectory } from "./spool.ts";
 import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */
@@ -61,12 +61,12 @@ export function spoolArchiveOf(
     Infinity,
   );
 
-  async function scan(staged: StagedBatch): Promise<number | null> {
-    const { directory, from, end } = staged;
+  async function scan(held: WalRange): Promise<number | null> {
+    const { from, to: end } = held;
     const shippedTo = lastBatch?.to ?? 0;
-    const isResumed = shippedTo > from && shippedTo <= end && !(await hasDiverged(staged));
+    const isResumed = shippedTo > from && shippedTo <= end && !(await hasDiverged(held));
     const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
-    const wal = { directory, branch, segmentBytes };
+    const wal = { directory: walDirectory(spool.spoolDirectory), branch, segmentBytes };
     const { next: to, isComplete } = await readWalEvents(
       wal,
       { from: start, untilLsn: end, signal },
@@ -108,9 +108,9 @@ export function spoolArchiveOf(
   }
 
   /** A standby that was behind the archive when its branch was identified shows only now whether it is on that branch. */
-  async function hasDiverged(staged: StagedBatch): Promise<boolean> {
+  async function hasDiverged(held: WalRange): Promise<boolean> {
     const range = isCompared ? null : rangeOfWalMark(lastBatch?.mark ?? "");
-    if (range === null || range.to <= spool.comparedTo || range.from < staged.from) return false;
+    if (range === null || range.to <= spool.comparedTo || range.from < held.from) return false;
     return (await spooledWalMark(spool, range)) !== lastBatch?.mark;
   }
 
@@ -118,9 +118,9 @@ export function spoolArchiveOf(
     intactTo: () => intactTo,
     async ship(id, confirmed) {
       const startMs = clock.nowMs();
-      const staged = await stageBatch(spool);
-      const to = staged === null ? null : await scan(staged);
-      if (staged === null || to === null || (confirmed === null && to <= (lastBatch?.to ?? 0))) return null;
+      const held = await contiguousRange(spool);
+      const to = held === null ? null : await scan(held);
+      if (held === null || to === null || (confirmed === null && to <= (lastBatch?.to ?? 0))) return null;
       const unreadBytes = (confirmed?.position ?? to) - to;
       if (unreadBytes > ((to + unreadBytes) % WAL_PAGE_BYTES === 0 ? RECORD_MAX_BYTES : 0))
         throw walStreamError(
@@ -129,7 +129,7 @@ export function spoolArchiveOf(
           "check the server's WAL with pg_waldump, and this machine's disk",
         );
       if (lastBatch !== undefined && to < lastBatch.to) return lastBatch;
-      if (await hasDiverged(staged)) return "diverged";
+      if (await hasDiverged(held)) return "diverged";
       isCompared = true;
       const atUs =
         confirmed?.isPrimaryClock === true
@@ -137,7 +137,8 @@ export function spoolArchiveOf(
           : Math.max(confirmed?.atUs ?? 0, completeUntilUs(to)) || spool.openedUs;
       const batchSinceUs = Math.min(sinceUs, times.promotionUs, times.firstUs, atUs);
       const mark = await spooledWalMark(spool, { from: walMarkStart(branch, to, segmentBytes), to });
-      const { snapshot } = await repository.storeDirectory(staged.directory, { id }, signal);
+      const staged = await stageBatch(spool, held, signal);
+      const { snapshot } = await repository.storeDirectory(staged, { id }, signal);
       const record: BranchRecord = {
         kind: "log",
         id,
@@ -148,11 +149,11 @@ export function spoolArchiveOf(
         line: timeline.timeline,
         branch,
         mark,
-        from: Math.max(staged.from, replayableFrom),
+        from: Math.max(held.from, replayableFrom),
         to,
         at: microsToTimestamp(atUs),
         since: microsToTimestamp(batchSinceUs),
-        bytes: Math.ceil((staged.end - staged.from) / segmentBytes) * segmentBytes,
+        bytes: Math.ceil((held.to - held.from) / segmentBytes) * segmentBytes,
         tookMs: Math.round(clock.nowMs() - startMs),
         name: null,
         admin,

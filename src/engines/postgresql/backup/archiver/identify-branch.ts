@@ -1,4 +1,5 @@
 // Finds the branch that a server is on, by its timeline history and by comparing its WAL with the marks in the catalogue.
+import { buffer } from "node:stream/consumers";
 import type { BackupRecord, TimelineHistory } from "../../../../core/backup.ts";
 import { lastTimeline } from "../../../backup/timeline-branch.ts";
 import {
@@ -13,8 +14,9 @@ import { identifySystem, readServerWal, fetchTimelineHistory } from "./replicati
 import { querySourceRow, type PostgresqlBackupSource } from "../source.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import type { BackupContext } from "../../../backup/contract.ts";
-import { WAL_BATCH_DIR } from "../stored-layout.ts";
+import { COMPRESSED_SEGMENT_SUFFIX, WAL_BATCH_DIR } from "../stored-layout.ts";
 import { walSegmentName, segmentStart } from "../wal/segments.ts";
+import { decompressPieces } from "../../../backup/zstd-pieces.ts";
 import { readStoredFile } from "../../../backup/stored-file.ts";
 
 export interface IdentifiedBranch {
@@ -74,14 +76,18 @@ export async function readArchivedWalMark(
   const name = walSegmentName(batch.line, from, segmentBytes);
   let reason = "";
   // The segment in which a batch ends is usually partial.
-  for (const file of batch.to < start + segmentBytes ? [`${name}.partial`, name] : [name])
+  const complete = [name + COMPRESSED_SEGMENT_SUFFIX, name];
+  for (const file of batch.to < start + segmentBytes ? [`${name}.partial`, ...complete] : complete)
     try {
-      const segment = await readStoredFile(
+      const stored = await readStoredFile(
         reader.repository,
         batch.snapshot,
         `/${WAL_BATCH_DIR}/${file}`,
         reader.signal,
       );
+      const segment = file.endsWith(COMPRESSED_SEGMENT_SUFFIX)
+        ? await buffer(decompressPieces([stored]))
+        : stored;
       return computeWalMark(segment.subarray(from - start, to - start), from);
     } catch (cause) {
       if (reader.signal.aborted || !(cause instanceof OutlastError)) throw cause;

@@ -6,6 +6,7 @@ import type { TimelineHistory } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { lsnToBytes } from "../../data/control-data.ts";
 import { classifyPostgresqlTargetError } from "../../target/errors.ts";
+import { releaseBuffers } from "../../../../platform/runtime/pipeline/release-buffers.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import { branchFromHistoryFile, restoredBranchOf, formatLsn } from "../../../backup/timeline-branch.ts";
 import { explainToolError, type KnownToolError, LOG_STALL_TIMEOUT_MS } from "../../../backup/tool-errors.ts";
@@ -30,7 +31,7 @@ export const REPLICATION_ERRORS: readonly KnownToolError[] = [
   },
 ];
 
-const QUEUED_MAX_BYTES = 8 * 2 ** 20;
+const QUEUED_MAX_BYTES = 4 * 2 ** 20;
 const MESSAGE = { wal: 0x77, keepalive: 0x6b, status: 0x72 } as const;
 const WAL_HEADER_BYTES = 25;
 const STATUS_BYTES = 34;
@@ -92,6 +93,7 @@ export const walStreamError = (reason: string, where: string, next: string): Out
 /**
  * Streams the WAL of one timeline from `from` on, without gaps, until the timeline ends or the signal aborts. Throws
  * the server's error, or CONNECTION_LOST. In every case it first yields what has arrived, because the server may be gone.
+ * A yielded buffer is valid until the next one is requested.
  */
 export async function* streamWal(
   source: PostgresqlBackupSource,
@@ -101,7 +103,7 @@ export async function* streamWal(
 ): AsyncGenerator<Buffer> {
   using session = await connect(source);
   const { connection } = session.client;
-  const queue: Buffer[] = [];
+  let [filling, spare] = [Buffer.alloc(0), Buffer.alloc(0)];
   const state = { received: from, yielded: from, isOver: false, failure: null as OutlastError | null };
   let wake = (): void => undefined;
   const end = (failure: OutlastError | null = null) => {
@@ -112,7 +114,11 @@ export async function* streamWal(
   connection.on("copyData", ({ chunk }: { chunk: Buffer }) => {
     if (chunk[0] === MESSAGE.keepalive) connection.stream.write(statusMessage(state.received));
     if (chunk[0] !== MESSAGE.wal || signal.aborted) return;
-    queue.push(Buffer.from(chunk.subarray(WAL_HEADER_BYTES))); // The driver reuses its buffer.
+    const queuedBytes = state.received - state.yielded;
+    if (queuedBytes + chunk.length > filling.length)
+      filling = Buffer.concat([filling], 2 * (queuedBytes + chunk.length));
+    chunk.copy(filling, queuedBytes, WAL_HEADER_BYTES);
+    releaseBuffers(chunk.length);
     state.received += chunk.length - WAL_HEADER_BYTES;
     if (state.received - state.yielded > QUEUED_MAX_BYTES) connection.stream.pause();
     wake();
@@ -125,10 +131,10 @@ export async function* streamWal(
   );
   signal.addEventListener("abort", abort);
   try {
-    while (queue.length > 0 || !signal.aborted) {
-      if (queue.length > 0) {
-        const bytes = Buffer.concat(queue.splice(0));
-        state.yielded += bytes.length;
+    while (state.received > state.yielded || !signal.aborted) {
+      if (state.received > state.yielded) {
+        const bytes = filling.subarray(0, state.received - state.yielded);
+        [filling, spare, state.yielded] = [spare, filling, state.received];
         connection.stream.resume();
         yield bytes;
       } else if (state.failure !== null) throw state.failure;
@@ -165,7 +171,7 @@ export function readServerWal(
     let position = from;
     try {
       for await (const bytes of streamWal(source, timeline, from, bounded)) {
-        parts.push(bytes);
+        parts.push(Buffer.from(bytes));
         position += bytes.length;
         if (position >= to) return Buffer.concat(parts, to - from);
       }

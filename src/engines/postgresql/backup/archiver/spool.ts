@@ -2,10 +2,10 @@
 // diverged branches never mixes. A segment's file contains only the bytes received so far.
 //
 //   spool.json   identifies the cluster and branch; written before the first segment and removed first
-//   wal/         the segments
-//   batch/log/   the batch being archived: links to the complete segments, and a padded copy of the last one
+//   wal/         the segments, and a compressed copy of each complete one that has been in a batch
+//   batch/log/   the batch being archived: links to the compressed copies, and a padded copy of the last segment
 import { copyFile, link, open, readFile, rename, rm, truncate, type FileHandle } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import * as z from "zod";
 import {
   listDirectory,
@@ -22,7 +22,8 @@ import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-bran
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { computeWalMark, type WalRange } from "../wal/mark.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
-import { WAL_BATCH_DIR } from "../stored-layout.ts";
+import { compressSegments } from "../wal/compressed-segments.ts";
+import { COMPRESSED_SEGMENT_SUFFIX, WAL_BATCH_DIR } from "../stored-layout.ts";
 
 const spoolSchema = z.object({
   cluster: z.string(),
@@ -43,7 +44,7 @@ const spoolSchema = z.object({
 
 export type WalSpool = Readonly<z.infer<typeof spoolSchema>> & { readonly spoolDirectory: string };
 
-const walDirectory = (spoolDirectory: string) => join(spoolDirectory, "wal");
+export const walDirectory = (spoolDirectory: string) => join(spoolDirectory, "wal");
 
 /** The spool that an earlier archiver left in `spoolDirectory`, if any. */
 export async function findSpool(spoolDirectory: string): Promise<WalSpool | "unreadable" | null> {
@@ -101,7 +102,7 @@ const SPOOL_SHARE = 0.5;
 const SEGMENTS_MIN = 2;
 
 async function createSegment(spool: WalSpool, position: number): Promise<FileHandle> {
-  const { length } = await listDirectory(walDirectory(spool.spoolDirectory));
+  const { length } = await segmentsIn(spool);
   if (length >= SEGMENTS_MIN)
     await requireSpoolSpace(spool.spoolDirectory, length * spool.segmentBytes, SPOOL_SHARE);
   return await open(spoolSegmentFile(spool, position), "wx", 0o600);
@@ -140,45 +141,56 @@ export async function fillSpool(
   }
 }
 
-export interface StagedBatch {
-  readonly directory: string;
-  /** The start of the first segment, and the end of the received bytes. */
-  readonly from: number;
-  readonly end: number;
-}
-
-/** A directory that does not change while WAL keeps arriving. Null if nothing has been received. */
-export async function stageBatch(spool: WalSpool): Promise<StagedBatch | null> {
-  const { spoolDirectory, branch, segmentBytes } = spool;
+/** From the start of the first segment to the first hole or the last received byte. Null if nothing has been received. */
+export async function contiguousRange(spool: WalSpool): Promise<WalRange | null> {
   const starts = await segmentsIn(spool);
   const [from] = starts;
   if (from === undefined) return null;
+  let to = from;
+  for (const start of starts) {
+    if (start !== to) break;
+    to += (await fileSize(spoolSegmentFile(spool, start))) ?? 0;
+  }
+  return { from, to };
+}
+
+/** Returns a directory with a `contiguousRange`, which does not change while WAL keeps arriving. */
+export async function stageBatch(spool: WalSpool, range: WalRange, signal: AbortSignal): Promise<string> {
+  const { spoolDirectory, branch, segmentBytes } = spool;
   const directory = join(spoolDirectory, "batch", WAL_BATCH_DIR);
   await removeTree(directory);
   await makeDirectory(directory, 0o700);
   const { timeline } = lastTimeline(branch);
   if (branch.length > 1)
     await writeFileAtomic(join(directory, timelineHistoryFile(timeline)), historyFileOfBranch(branch));
-  let end = from;
-  for (const start of starts) {
-    const bytes = (await fileSize(spoolSegmentFile(spool, start))) ?? 0;
-    if (start !== end || bytes === 0) break;
-    end += bytes;
-    const staged = join(directory, walSegmentName(timeline, start, segmentBytes));
-    if (bytes === segmentBytes) await link(spoolSegmentFile(spool, start), staged);
-    else {
-      await copyFile(spoolSegmentFile(spool, start), `${staged}.partial`);
-      await truncate(`${staged}.partial`, bytes);
-      await truncate(`${staged}.partial`, segmentBytes);
-    }
+  const completeTo = segmentStart(range.to, segmentBytes);
+  const complete = (await segmentsIn(spool))
+    .filter((start) => start < completeTo)
+    .map((start) => spoolSegmentFile(spool, start));
+  const present = new Set(await listDirectory(walDirectory(spoolDirectory)));
+  await compressSegments(
+    complete.filter((file) => !present.has(basename(file) + COMPRESSED_SEGMENT_SUFFIX)),
+    signal,
+  );
+  for (const copy of complete.map((file) => file + COMPRESSED_SEGMENT_SUFFIX))
+    await link(copy, join(directory, basename(copy)));
+  if (range.to > completeTo) {
+    // Left plain, it shares its beginning with the previous batch.
+    const partial = join(directory, `${walSegmentName(timeline, completeTo, segmentBytes)}.partial`);
+    await copyFile(spoolSegmentFile(spool, completeTo), partial);
+    await truncate(partial, range.to - completeTo);
+    await truncate(partial, segmentBytes);
   }
-  return { directory, from, end };
+  return directory;
 }
 
 /** Removes the segments before the one that contains `position`. */
 export async function trimSpool(spool: WalSpool, position: number): Promise<void> {
-  for (const start of await segmentsIn(spool))
-    if (start < segmentStart(position, spool.segmentBytes)) await rm(spoolSegmentFile(spool, start));
+  for (const start of await segmentsIn(spool)) {
+    if (start >= segmentStart(position, spool.segmentBytes)) return;
+    await rm(spoolSegmentFile(spool, start) + COMPRESSED_SEGMENT_SUFFIX, { force: true });
+    await rm(spoolSegmentFile(spool, start));
+  }
 }
 
 /** The range lies within one segment. */

@@ -17,7 +17,7 @@ import type { WalFetchRange } from "../../../backup/repository-contract.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { parseSegmentFiles, walSegmentName } from "../wal/segments.ts";
-import { unpackCommand } from "./unpack.ts";
+import { unpackSegments } from "../wal/compressed-segments.ts";
 import { segmentNameOnBranch, type WalDirectory } from "../wal/records.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 
@@ -39,14 +39,15 @@ export async function fetchWalBatch(
   targetDirectory: string,
   owner: string,
 ): Promise<void> {
-  if (repository.postgresql === undefined)
-    return await repository.stream(log.snapshot, `/${WAL_BATCH_DIR}`, unpackCommand(owner, targetDirectory), {
-      signal,
-      isDirect: true,
-    });
-  for (const directory of [targetDirectory, join(targetDirectory, WAL_BATCH_DIR)])
+  const [fetched, segments] = [join(targetDirectory, "fetched"), join(targetDirectory, WAL_BATCH_DIR)];
+  await removeTree(targetDirectory);
+  for (const directory of [targetDirectory, segments])
     await makeOwnedDirectory(await foreignOwner(owner), directory);
-  await repository.postgresql.fetchWal(log, range, join(targetDirectory, WAL_BATCH_DIR), signal);
+  if (repository.postgresql !== undefined)
+    return await repository.postgresql.fetchWal(log, range, segments, signal);
+  await repository.restoreDirectory(log.snapshot, fetched, signal, { needsOnlyContents: true });
+  await unpackSegments(join(fetched, WAL_BATCH_DIR), segments, signal);
+  await removeTree(fetched);
 }
 
 /** The backup's own WAL comes first, then each batch in replay order. */

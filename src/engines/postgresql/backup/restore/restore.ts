@@ -15,6 +15,7 @@ import {
 } from "../../../backup/restore-choice.ts";
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
 import { readBackupCatalogue } from "../../../backup/read-catalogue.ts";
+import { withFetchProgress } from "../../../backup/fetch-progress.ts";
 import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { untrustedRestoreProblems } from "../../../backup/untrusted-backups.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
@@ -59,7 +60,19 @@ async function refreshChoice(task: Task, startMs: number): Promise<RestoreChoice
   };
 }
 
-async function fetchBackup(task: Task, programs: IsolatedPostgresqlSpec["programs"]): Promise<void> {
+/** The full backup that an incremental backup of Outlast's depends on. */
+async function fullBackupOf({ repository, choice: { backup }, signal }: Task): Promise<BackupRecord | null> {
+  if (backup.on == null || repository.postgresql !== undefined) return null;
+  const fullBackup = (await repository.records(backup.workload, signal)).find(({ id }) => id === backup.on);
+  if (fullBackup === undefined) throw missingFullBackupError(backup);
+  return fullBackup;
+}
+
+async function fetchBackup(
+  task: Task,
+  fullBackup: BackupRecord | null,
+  programs: IsolatedPostgresqlSpec["programs"],
+): Promise<void> {
   const { repository, choice, directory, signal, resumableSteps = UNRECORDED_STEPS } = task;
   const { backup } = choice;
   const { postgresql } = repository;
@@ -67,8 +80,8 @@ async function fetchBackup(task: Task, programs: IsolatedPostgresqlSpec["program
     await resumableSteps.once(`the backup ${backup.id}`, () =>
       postgresql.fetchBackup(backup, directory, signal),
     );
-  else if (backup.on == null) await unpackBaseBackup(backup, directory, task);
-  else await combineIncrementalBackup(task, programs, (record, into) => unpackBaseBackup(record, into, task));
+  else if (fullBackup === null) await unpackBaseBackup(backup, directory, task);
+  else await combineIncrementalBackup(task, fullBackup, programs);
   // A backup of a standby contains standby.signal, which would make recovery wait for more WAL forever.
   await resumableSteps.once("the removal of signal files", async () => {
     for (const name of ["standby.signal", "recovery.signal"])
@@ -92,7 +105,9 @@ export async function prepareRecovery(
   const stage = resumableSteps.inPlaceState()?.stage ?? null;
   // Left by a server that was killed. Another process may have its id by now.
   if (stage !== null) await rm(join(directory, "postmaster.pid"), { force: true });
-  if (stage !== "whole") await fetchBackup(task, programs);
+  const fullBackup = stage === "whole" ? null : await fullBackupOf(task);
+  const fetching = withFetchProgress(task, [fullBackup ?? [], task.choice.backup, task.choice.logs].flat());
+  if (stage !== "whole") await fetchBackup(fetching, fullBackup, programs);
   if (task.isRehearsal === true) await provideLocales(directory, signal);
   const serverSpec: IsolatedPostgresqlSpec = {
     directory,
@@ -104,7 +119,7 @@ export async function prepareRecovery(
   if (stage === "whole") return { serverSpec, replay: null };
   const choice = await refreshChoice(task, startMs);
   const { branch = [{ timeline: line, from: 0, tag: "" }] } = choice;
-  const batches = await fetchRestoreWal(task, choice.logs);
+  const batches = await fetchRestoreWal(fetching, choice.logs);
   const wal = await joinWalBatches(
     batches,
     branch,
@@ -170,27 +185,18 @@ const LONG_MS = 24 * 3_600_000;
 const LINKS_SINCE = 18;
 
 async function combineIncrementalBackup(
-  {
-    choice,
-    directory,
-    repository,
-    signal,
-    progress,
-    resumableSteps = UNRECORDED_STEPS,
-  }: Omit<RestoreTask, "queries">,
+  task: Task,
+  fullBackup: BackupRecord,
   programs: Readonly<Record<string, string>>,
-  unpack: (record: BackupRecord, into: string) => Promise<void>,
 ): Promise<void> {
+  const { choice, directory, signal, progress, resumableSteps = UNRECORDED_STEPS } = task;
   const { backup } = choice;
-  const records = await repository.records(backup.workload, signal);
-  const fullBackup = records.find(({ id }) => id === backup.on);
-  if (fullBackup === undefined) throw missingFullBackupError(backup);
   const parts = join(directory, PARTS_DIRECTORY);
   const [fullDirectory, incrementalDirectory, combinedDirectory] = ["before", "changes", "whole"].map(
     (name) => join(parts, name),
   ) as [string, string, string];
-  await unpack(fullBackup, fullDirectory);
-  await unpack(backup, incrementalDirectory);
+  await unpackBaseBackup(fullBackup, fullDirectory, task);
+  await unpackBaseBackup(backup, incrementalDirectory, task);
   await resumableSteps.once("the copy, put together", async () => {
     progress(`combining the full backup ${fullBackup.id} with the incremental backup`);
     const links = Number(backup.version.split(".")[0]) >= LINKS_SINCE ? ["--link"] : [];

@@ -4,9 +4,8 @@ import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user
 import { WIDEN_PIPES } from "../../../../platform/runtime/pipeline/pipe.ts";
 import { findExecutable } from "../../../../platform/runtime/process.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
-import { decompressTar } from "../../../backup/compressed-tar.ts";
+import { decompressPieces } from "../../../backup/zstd-pieces.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
-import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
 import { COMPRESSED_BACKUP_FILE } from "../stored-layout.ts";
 
 /** Backups of earlier releases. */
@@ -28,7 +27,7 @@ const UNPACK_PACKED = `${PREPARE} &&
   code=$({ { ${WIDEN}; zstd --decompress --stdout --quiet "$alone"; echo $? >&3; } | { ${EXTRACT} && cat >/dev/null; }; } 3>&1) &&
   if [ "$code" != 0 ]; then echo "zstd exited with status $code while decompressing the backup" >&2; exit 1; fi`;
 
-export const unpackCommand = (ownerDirectory: string, targetDirectory: string, script = UNPACK) => ({
+const unpackCommand = (ownerDirectory: string, targetDirectory: string, script: string) => ({
   argv: asUnprivilegedUser(["sh", "-c", script, "sh", targetDirectory], ownerDirectory),
   name: script === UNPACK ? "tar" : "zstd | tar",
 });
@@ -47,14 +46,13 @@ export async function unpackBaseBackup(
     const partLabel = `part ${at + 1} of ${parts.length}`;
     await resumableSteps.once(`${partLabel} of ${record.id}`, async () => {
       if (parts.length > 1) progress(`fetching ${partLabel}`);
-      const reportProgress = transferProgressReporter(progress);
       await repository.stream(
         snapshot,
         `/${file}`,
         unpackCommand(ownerDirectory, targetDirectory, usesZstdBinary ? UNPACK_PACKED : UNPACK),
         isCompressed && !usesZstdBinary
-          ? { signal, transform: (packed) => decompressTar(packed, reportProgress) }
-          : { signal, progress: reportProgress, isDirect: true },
+          ? { signal, transform: decompressPieces }
+          : { signal, isDirect: true },
       );
     });
   }

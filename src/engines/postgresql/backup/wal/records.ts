@@ -238,7 +238,8 @@ function openReader(wal: WalDirectory) {
       if (pageBytes < 1_024 || READ_BYTES % pageBytes !== 0) return null;
       const start = position - (position % READ_BYTES);
       const { bytesRead } = await file.read(buffer, 0, READ_BYTES, start - segmentStart);
-      const bytes = buffer.subarray(0, bytesRead - (bytesRead % pageBytes));
+      // A spool's last segment ends within a page.
+      const bytes = buffer.subarray(0, Math.ceil(bytesRead / pageBytes) * pageBytes).fill(0, bytesRead);
       return start + bytes.length > position ? { bytes, start, pageBytes } : null;
     },
     [Symbol.asyncDispose]: async () => await current?.file.close(),

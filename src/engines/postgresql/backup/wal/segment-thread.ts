@@ -1,0 +1,49 @@
+// A worker thread that compresses or unpacks one WAL file for each request (compressed-segments.ts).
+import {
+  closeSync,
+  createReadStream,
+  fchownSync,
+  fdatasyncSync,
+  openSync,
+  readSync,
+  writeFileSync,
+} from "node:fs";
+import type { FileOwner } from "../../../../platform/runtime/files/file-owner.ts";
+import { handleThreadRequests } from "../../../../platform/runtime/threads.ts";
+import { compressPiece, decompressPieces, PIECE_BYTES } from "../../../backup/zstd-pieces.ts";
+
+export interface SegmentRequest {
+  /** A compressed file is also flushed to disk. */
+  readonly action: "compress" | "decompress" | "copy";
+  readonly source: string;
+  /** It must not exist. */
+  readonly target: string;
+  readonly owner: FileOwner | null;
+}
+
+const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
+
+function openFile(path: string, flags: string) {
+  const fd = openSync(path, flags, 0o600);
+  return { fd, [Symbol.dispose]: () => closeSync(fd) };
+}
+
+function* piecesOf(path: string): Generator<Buffer> {
+  using input = openFile(path, "r");
+  for (let bytes = readSync(input.fd, piece); bytes > 0; bytes = readSync(input.fd, piece))
+    yield piece.subarray(0, bytes);
+}
+
+function contentOf({ action, source }: SegmentRequest): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
+  if (action === "decompress")
+    return decompressPieces(createReadStream(source, { highWaterMark: PIECE_BYTES }));
+  return action === "copy" ? piecesOf(source) : piecesOf(source).flatMap(compressPiece);
+}
+
+handleThreadRequests(async (message) => {
+  const request = message as SegmentRequest;
+  using output = openFile(request.target, "wx");
+  if (request.owner !== null) fchownSync(output.fd, request.owner.uid, request.owner.gid);
+  for await (const bytes of contentOf(request)) writeFileSync(output.fd, bytes);
+  if (request.action === "compress") fdatasyncSync(output.fd);
+});
