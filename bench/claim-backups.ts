@@ -7,10 +7,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { shellQuote } from "../src/core/text/shell-quote.ts";
 import { systemClock as clock } from "../src/platform/runtime/clock.ts";
 import { defaultCacheDirectory, resticReleases } from "../src/platform/runtime/directories.ts";
 import { printProgress } from "../src/platform/runtime/print.ts";
-import { LOW_MEMORY_FLAGS, runCommandOk } from "../src/platform/runtime/process.ts";
+import { LOW_MEMORY_FLAGS, outlastCommand, runCommandOk } from "../src/platform/runtime/process.ts";
 import { provideRestic } from "../src/storage/backup/repository/restic-binary.ts";
 import type { JobFigures } from "./claim-backups/job.ts";
 import { medianOfAll, ratioBar, report, reported } from "./report.ts";
@@ -30,7 +31,7 @@ const restic = await provideRestic({
 });
 await using directory = await mkdtempDisposable("/var/tmp/outlast-claim-backups-");
 const root = directory.path;
-writeFileSync(join(root, "password"), "secret");
+writeFileSync(join(root, "password"), randomBytes(30).toString("base64"));
 for (let index = 0; index < (Number(values.gigabytes) * 1e9) / FILE_BYTES; index += 1) {
   const parent = join(root, "data", String(Math.floor(index / FILES_PER_DIRECTORY)));
   mkdirSync(parent, { recursive: true });
@@ -63,8 +64,18 @@ async function job(operation: string, claims: string): Promise<JobFigures> {
   ) as JobFigures;
 }
 
+const INITIALISE = outlastCommand(
+  "backup",
+  "init",
+  "--repository",
+  join(root, "repository"),
+  "--password-file",
+  join(root, "password"),
+)
+  .map(shellQuote)
+  .join(" ");
 // ext4 allocates inodes slowly while many were recently deleted, so earlier restores stay until the end.
-const RESET = `rm -rf repository cache; [ ! -e restored ] || mv restored "$(mktemp -d -p .)"; mkdir -p restored/data; "$0" init; sync -f .`;
+const RESET = `rm -rf repository cache; [ ! -e restored ] || mv restored "$(mktemp -d -p .)"; mkdir -p restored/data; ${INITIALISE}; sync -f .`;
 const runs = [];
 while (runs.length < Number(values.runs)) {
   await shell(RESET);

@@ -6,6 +6,7 @@ import { runCommandOk } from "../../src/platform/runtime/process.ts";
 import { startMinio } from "../../test/storage/backup/minio-server.ts";
 import { freePort } from "../../test/storage/volumes/free-port.ts";
 
+export const KEYS = { AWS_ACCESS_KEY_ID: "admin", AWS_SECRET_ACCESS_KEY: "admin-secret" };
 export const ROUND_TRIP_MS = 40;
 /** Linux lets a connection have about twice this in flight for each round trip. */
 const IN_FLIGHT_BYTES = 2 * 2 ** 20;
@@ -15,6 +16,9 @@ export interface DistantS3 extends AsyncDisposable {
   readonly certificateFile: string;
   /** Where MinIO keeps the bucket "bench", with a directory for each object. */
   readonly bucketDirectory: string;
+  /** Copies a directory into the bucket, without the round trip. */
+  upload(directory: string, prefix: string): Promise<unknown>;
+  outlastEnvironment(prefix: string): Record<string, string>;
 }
 
 function relay(from: Socket, to: Socket): void {
@@ -53,5 +57,17 @@ export async function startDistantS3(root: string, signal: AbortSignal): Promise
   stack.defer(() => void server.close());
   const started = stack.move();
   const bucketDirectory = join(root, "objects", "bench");
-  return { port, certificateFile, bucketDirectory, [Symbol.asyncDispose]: () => started.disposeAsync() };
+  return {
+    port,
+    certificateFile,
+    bucketDirectory,
+    upload: (directory, prefix) => minio.mc("mirror", "--quiet", directory, `m/bench/${prefix}`),
+    outlastEnvironment: (prefix) => ({
+      ...KEYS,
+      OUTLAST_REPOSITORY: `s3:https://localhost:${port}/bench/${prefix}`,
+      RESTIC_CACERT: certificateFile,
+      NODE_EXTRA_CA_CERTS: certificateFile,
+    }),
+    [Symbol.asyncDispose]: () => started.disposeAsync(),
+  };
 }

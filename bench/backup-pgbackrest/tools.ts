@@ -9,7 +9,7 @@ import { listDirectory, makeDirectory, removeTree } from "../../src/platform/run
 import { outlastCommand, runCommandOk, startProcess } from "../../src/platform/runtime/process.ts";
 import { debianRoot } from "../../test/support/debian-root.ts";
 import { until } from "../../test/support/until.ts";
-import type { DistantS3 } from "./distant-s3.ts";
+import { type DistantS3, KEYS } from "./distant-s3.ts";
 import { COMMAND_MAX_MS, type Source } from "./server.ts";
 
 export interface Repository {
@@ -37,7 +37,6 @@ const BACKUP_OPTIONS = {
   nightly: ["--type=incr"],
   "before archiving": ["--type=full", "--no-archive-check"],
 } as const;
-const KEYS = { AWS_ACCESS_KEY_ID: "admin", AWS_SECRET_ACCESS_KEY: "admin-secret" };
 /** A restore needs round trips for each file of a bundle, so these processes share many small bundles. */
 const DISTANT_PROCESSES = 16;
 const POLL_MS = 20;
@@ -52,10 +51,10 @@ export async function outlastTool({ root, url, sql }: Source, signal: AbortSigna
     async use({ name, directory: files, s3 }) {
       directory = files;
       env = {
-        OUTLAST_REPOSITORY: s3 === null ? files : `s3:https://localhost:${s3.port}/bench/${name}`,
+        OUTLAST_REPOSITORY: files,
         OUTLAST_REPOSITORY_PASSWORD_FILE: passwordFile,
         OUTLAST_STATE: join(root, "state"),
-        ...(s3 && { ...KEYS, RESTIC_CACERT: s3.certificateFile, NODE_EXTRA_CA_CERTS: s3.certificateFile }),
+        ...s3?.outlastEnvironment(name),
       };
       await removeTree(join(defaultCacheDirectory(), "restic"));
     },

@@ -5,6 +5,7 @@ import type { Problem } from "../../core/problem.ts";
 import type { PipelineCommand, PipelineOptions } from "../../platform/runtime/pipeline/pipeline.ts";
 import type { PipelineResult, StreamTransform } from "../../platform/runtime/pipeline/data-paths.ts";
 import type { RestoreChoice } from "./restore-choice.ts";
+import type { ArchiveFormat } from "./split-archive.ts";
 
 export interface BackupRepository {
   /** The location as shown to the user. */
@@ -35,16 +36,16 @@ export interface BackupRepository {
     options: PipelineOptions & { readonly transform?: StreamTransform },
   ): Promise<StoredSnapshot & PipelineResult>;
   /**
-   * Compresses and stores a tar stream in parts. Each part has the same file name and is a tar of its own
-   * (packing-thread.ts).
+   * Compresses and stores a program's output (packing-thread.ts). A large tar is stored in parts, each of which has the same file name
+   * and is a tar of its own.
    */
-  storeCompressedTar(
+  storeArchive(
     producer: PipelineCommand,
-    snapshotFile: SnapshotFile & TarPacking,
+    snapshotFile: SnapshotFile & ArchivePacking,
     options: PipelineOptions,
   ): Promise<
     { readonly partSnapshots: readonly string[] } & Omit<PipelineResult, "stdout"> &
-      Pick<TarPacking, "member">
+      Pick<ArchivePacking, "member">
   >;
   /** Stores a text as the file `snapshotFile.file`. */
   storeText(
@@ -138,7 +139,9 @@ export interface SnapshotFile {
   readonly file: string;
 }
 
-export interface TarPacking {
+export interface ArchivePacking {
+  /** The default is tar. */
+  readonly format?: ArchiveFormat;
   /** The name of a small tar member. In the result, this field has the member's content. */
   readonly member: string | null;
   /** A new part begins after this many bytes. */

@@ -3,6 +3,8 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { releaseBuffers } from "../../platform/runtime/pipeline/release-buffers.ts";
 
+/** Ends the name of a compressed file. */
+export const ZSTD_SUFFIX = ".zst";
 /** A few hundred kilobytes after compression, so that one repository chunk holds one or two pieces. */
 export const PIECE_BYTES = 2 ** 20;
 /** The magic number of a skippable frame (RFC 8878, 3.1.2). pzstd writes the same frames. */

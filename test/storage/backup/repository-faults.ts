@@ -61,7 +61,7 @@ const OPERATIONS: Record<string, (client: Client) => Promise<(limit: AbortSignal
   async "base backup"({ repository, files }) {
     const stored = { id: "base", file: "base.tar", member: null, partBytes: 2 ** 30 };
     return (limit) =>
-      repository.storeCompressedTar({ argv: ["tar", "-cC", files, "data"] }, stored, { signal: limit });
+      repository.storeArchive({ argv: ["tar", "-cC", files, "data"] }, stored, { signal: limit });
   },
   async retention({ repository, files }) {
     await writeFile(join(files, "expired"), randomBytes(FILE_BYTES / 2));

@@ -100,10 +100,10 @@ test("a base backup and archiving survive each other's delays and failures", asy
   const mayEnd = Promise.withResolvers<void>();
   const seen = { backups: 0, refusals: 0 };
   await using _runner = run(archive, primary, {
-    async storeCompressedTar(...args) {
+    async storeArchive(...args) {
       seen.backups += 1;
       await mayEnd.promise;
-      return await repository.storeCompressedTar(...args);
+      return await repository.storeArchive(...args);
     },
     storeDirectory(...args) {
       if (seen.backups === 0 || seen.refusals === 2) return repository.storeDirectory(...args);

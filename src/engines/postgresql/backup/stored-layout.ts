@@ -2,8 +2,5 @@
 
 export const COMPRESSED_BACKUP_FILE = "copy.tar.zst";
 
-/** The directory of a batch's snapshot. */
+/** The directory of a batch's snapshot. Its complete segments are compressed, unless release 0.1.0 stored them. */
 export const WAL_BATCH_DIR = "log";
-
-/** A batch's complete segments are zstd files. Release 0.1.0 stored them plain. */
-export const COMPRESSED_SEGMENT_SUFFIX = ".zst";

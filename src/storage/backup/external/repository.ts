@@ -166,7 +166,7 @@ export function openExternalRepository<Backup extends ExternalBackup>(
     repairIndex: refuse,
     initialise: refuse,
     storeStream: refuse,
-    storeCompressedTar: refuse,
+    storeArchive: refuse,
     storeText: refuse,
     storeDirectory: refuse,
     storeLiveDirectory: refuse,

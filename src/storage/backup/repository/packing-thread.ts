@@ -1,14 +1,14 @@
-// A worker thread that compresses a tar stream on its way to the repository (src/engines/backup/compressed-tar.ts). It runs at low priority, so
+// A worker thread that compresses an archive on its way to the repository (src/engines/backup/compress-archive.ts). It runs at low priority, so
 // that it does not slow down a database on the same host.
 import { readSync, writeSync } from "node:fs";
 import { handleThreadRequests, lowerThreadPriority } from "../../../platform/runtime/threads.ts";
 import { BACKUP_NICE } from "./nice.ts";
-import { compressTar } from "../../../engines/backup/compressed-tar.ts";
-import { splitTar } from "../../../engines/backup/tar-chunks.ts";
-import type { TarPacking } from "../../../engines/backup/repository-contract.ts";
+import { compressArchive } from "../../../engines/backup/compress-archive.ts";
+import { splitArchive } from "../../../engines/backup/split-archive.ts";
+import type { ArchivePacking } from "../../../engines/backup/repository-contract.ts";
 
 /** After `partBytes` the thread replies with `more`, and the next request supplies a new output. */
-export interface TarPackingTask extends TarPacking {
+export interface ArchivePackingTask extends ArchivePacking {
   /** File descriptors. */
   readonly input: number;
   readonly output: number;
@@ -16,7 +16,7 @@ export interface TarPackingTask extends TarPacking {
   readonly isReading: Int32Array;
 }
 
-export interface PackedTarPart {
+export interface PackedPart {
   readonly more: boolean;
   /** The size before compression. */
   readonly bytes: number;
@@ -26,9 +26,10 @@ export interface PackedTarPart {
 function beginPacking({
   input,
   isReading,
+  format = "tar",
   member,
   partBytes,
-}: TarPackingTask): (output: number) => PackedTarPart {
+}: ArchivePackingTask): (output: number) => PackedPart {
   let bytes = 0;
   const memberParts: Buffer[] = [];
   function read(into: Buffer): number {
@@ -39,8 +40,8 @@ function beginPacking({
     return bytesRead;
   }
   const onContent = (part: Buffer) => void memberParts.push(Buffer.from(part));
-  const packed = compressTar(
-    splitTar(read, member === null ? undefined : { name: member, onContent }),
+  const packed = compressArchive(
+    splitArchive(format, read, member === null ? undefined : { name: member, onContent }),
     partBytes,
   );
   return (output) => {
@@ -60,7 +61,7 @@ function beginPacking({
 lowerThreadPriority(BACKUP_NICE);
 let packPart: ReturnType<typeof beginPacking> | null = null;
 handleThreadRequests((request) => {
-  const task = request as TarPackingTask;
+  const task = request as ArchivePackingTask;
   packPart ??= beginPacking(task);
   return packPart(task.output);
 });

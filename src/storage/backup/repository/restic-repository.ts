@@ -22,7 +22,7 @@ import {
   resticCalls,
   type ResticOptions,
 } from "./restic-calls.ts";
-import type { PackedTarPart } from "./packing-thread.ts";
+import type { PackedPart } from "./packing-thread.ts";
 import { looksRandom, replaceFirstKey } from "./quick-key.ts";
 import { repositoryFiles } from "./repository-files.ts";
 import { checkRepository, findMissingData } from "./restic-check.ts";
@@ -173,14 +173,14 @@ export function openResticRepository(
       );
       return { ...result, snapshot: snapshotIn(result.stdout, where) };
     },
-    async storeCompressedTar(from, { member, partBytes, ...snapshotFile }, options) {
+    async storeArchive(from, { id, file, ...packingRules }, options) {
       await requirePasswordFile(passwordFile, where);
       await refuseRootInServiceRepository(location, options.signal);
-      const into = { argv: stdinCommand(snapshotFile), env: { ...env, RESTIC_COMPRESSION: "off" } };
+      const into = { argv: stdinCommand({ id, file }), env: { ...env, RESTIC_COMPRESSION: "off" } };
       const result = await unlocking(options.signal, async () => {
         await using thread = startThread("./packing-thread", import.meta.url);
         const isReading = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-        const packing = threadPath(thread, { member, partBytes, isReading });
+        const packing = threadPath(thread, { ...packingRules, isReading });
         return await transfer(
           options.signal,
           () => Atomics.load(isReading, 0) === 1,
@@ -188,7 +188,7 @@ export function openResticRepository(
         );
       });
       const partSnapshots = result.stdouts.map((stdout) => snapshotIn(stdout, where));
-      return { stderr: result.stderr, ...(result.answer as PackedTarPart), partSnapshots };
+      return { stderr: result.stderr, ...(result.answer as PackedPart), partSnapshots };
     },
     async storeText(text, { id, file }, signal) {
       const args = backup([DATA_LABEL_PREFIX + id], "--stdin", "--stdin-filename", file);

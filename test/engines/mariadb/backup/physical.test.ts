@@ -46,7 +46,7 @@ test("MyISAM and Aria tables and a prepared XA transaction are backed up, and th
   );
   await using archiver = await rig.follow(server, "shop");
   backup = await rig.take(server, "shop");
-  assert.equal(backup.file, "copy.xbstream", rig.messages.join("\n"));
+  assert.equal(backup.file, "copy.xbstream.zst", rig.messages.join("\n"));
   await server.sql("XA COMMIT 'pay'", "INSERT INTO shop.m VALUES (2)", "INSERT INTO shop.a VALUES (2)");
   for (const [at, change] of Object.values(CHANGES).entries())
     await server.sql(LENIENT, ...change(at, seededRandom(at)));
@@ -88,7 +88,7 @@ test("a backup of a server that has logged no transaction is restored", async ()
   await allowPhysical(quiet);
   await quiet.sql("RESET MASTER");
   const first = await rig.take(quiet, "quiet");
-  assert.equal(first.file, "copy.xbstream");
+  assert.equal(first.file, "copy.xbstream.zst");
   assert.deepEqual(
     await rig.restoredContents({ backup: first, logs: [], to: null }),
     await liveContents(quiet),

@@ -55,13 +55,13 @@ test("idle transfers", { concurrency: true }, async (t) => {
   const sink = (before: string) => ({ argv: ["sh", "-c", `${before}; cat >/dev/null`] });
   const fails = (transfer: Promise<unknown>) => assert.rejects(transfer, /no response within 12 s/);
   const cases = {
-    "a stuck backup fails": () => fails(repository.storeCompressedTar(tar(":", "data"), stored, limit)),
+    "a stuck backup fails": () => fails(repository.storeArchive(tar(":", "data"), stored, limit)),
     "a stuck restore fails": () => fails(repository.stream(snapshot, "/files/data", sink(":"), limit)),
     "a stuck backup fails through a wrapper script": () =>
       fails(wrapped.storeStream({ argv: ["head", "-c", "3000000", "/dev/urandom"] }, stored, limit)),
     "a stuck direct restore fails through a wrapper script": () =>
       fails(wrapped.stream(snapshot, "/files/data", sink(":"), { ...limit, isDirect: true })),
-    "a packed backup waits": () => repository.storeCompressedTar(tar(PAUSE, "zeros"), stored, limit),
+    "a packed backup waits": () => repository.storeArchive(tar(PAUSE, "zeros"), stored, limit),
     "a streamed backup waits": () => repository.storeStream(tar(PAUSE, "zeros"), stored, limit),
     "a restore waits": () => repository.stream(snapshot, "/files/zeros", sink(PAUSE), limit),
     "a direct restore waits": () =>

@@ -1,6 +1,7 @@
 // A physical base backup: streams the server's files with mariadb-backup, and turns that stream into a consistent data directory again.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError, orThrow } from "../../../../core/outcome.ts";
 import { withParentDeathSignal } from "../../../../platform/linux/parent-death-signal.ts";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
@@ -8,6 +9,8 @@ import { listDirectory, readText } from "../../../../platform/runtime/files/file
 import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreTask, BaseBackupTask } from "../../../backup/contract.ts";
 import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
+import { unpackArchive } from "../../../backup/unpack-archive.ts";
+import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
 import type { StoredMariadbBackup } from "./dump.ts";
 import { type IsolatedMariadbSpec, startIsolatedMariadb } from "../isolated-server.ts";
 import { observeBinlogPosition } from "../binlog/observer.ts";
@@ -15,7 +18,12 @@ import { type PhysicalBackupTools, providePhysicalBackupTools } from "./physical
 import { binlogFileNumber, encodeBinlogPosition } from "../binlog/position.ts";
 import type { MariadbBackupSource } from "../source.ts";
 
-export const PHYSICAL_BACKUP_FILE = "copy.xbstream";
+/** Release 0.1.0 stored it without compression. */
+const PLAIN_FILE = "copy.xbstream";
+export const PHYSICAL_BACKUP_FILE = PLAIN_FILE + ZSTD_SUFFIX;
+export const isPhysicalBackup = ({ file }: BackupRecord): boolean =>
+  file === PLAIN_FILE || file === PHYSICAL_BACKUP_FILE;
+
 const POSITION = /binlog position: filename '([^']+)', position '(\d+)'/;
 /** What mariadb-backup adds to the data. Its prefix changed in 11.1. */
 const METADATA = /^(?:xtrabackup_|mariadb_backup_|backup-my\.cnf$)/;
@@ -36,10 +44,14 @@ export async function storePhysicalBackup(
     "--stream=xbstream",
     `--target-dir=${source.temporaryDirectory}`,
   ];
-  const { stderr, bytes, snapshot } = await repository.storeStream(
+  const {
+    stderr,
+    bytes,
+    partSnapshots: [snapshot = ""],
+  } = await repository.storeArchive(
     // The backup locks must not outlive this process.
     { argv: withParentDeathSignal(argv, "KILL"), name: tools.mariadbBackup },
-    { id, file: PHYSICAL_BACKUP_FILE },
+    { id, file: PHYSICAL_BACKUP_FILE, format: "xbstream", member: null, partBytes: Infinity },
     { signal, progress: transferProgressReporter(progress) },
   );
   const { observations, seenMs } = await observer.current();
@@ -63,16 +75,22 @@ export async function loadPhysicalBackup(
   spec: IsolatedMariadbSpec,
   task: Omit<RestoreTask, "queries">,
 ): Promise<void> {
-  const { choice, directory, repository, signal } = task;
+  const { choice, directory, signal } = task;
   const { backup } = choice;
   const tools = orThrow(await providePhysicalBackupTools(backup.version, task));
-  const asOwner = (...argv: string[]) => asUnprivilegedUser(withParentDeathSignal(argv, "KILL"), directory);
-  const extract = { argv: asOwner(tools.mbstream, "--extract", `--directory=${directory}`) };
-  await repository.stream(backup.snapshot, `/${PHYSICAL_BACKUP_FILE}`, extract, {
-    signal,
-    isDirect: true,
-  });
-  const prepare = asOwner(tools.mariadbBackup, "--no-defaults", "--prepare", `--target-dir=${directory}`);
+  const extract = withParentDeathSignal([tools.mbstream, "--extract", `--directory=${directory}`], "KILL");
+  await unpackArchive(
+    task,
+    { snapshot: backup.snapshot, file: backup.file ?? PLAIN_FILE },
+    { argv: extract, name: "mbstream" },
+  );
+  const prepare = asUnprivilegedUser(
+    withParentDeathSignal(
+      [tools.mariadbBackup, "--no-defaults", "--prepare", `--target-dir=${directory}`],
+      "KILL",
+    ),
+    directory,
+  );
   const prepared = await runCommand(prepare, { signal, timeoutMs: PREPARE_TIMEOUT_MS });
   if (prepared.code !== 0)
     throw new OutlastError({

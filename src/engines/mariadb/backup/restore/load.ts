@@ -25,7 +25,7 @@ import type { BinlogObservation } from "../binlog/stop-points.ts";
 import { DUMP_FILE } from "../base/dump.ts";
 import { changedChecksumProblems, checksumCommentsIn } from "../base/column-checksums.ts";
 import { OBSERVATIONS_FILE, parseBinlogObservations } from "../binlog/observer.ts";
-import { loadPhysicalBackup, PHYSICAL_BACKUP_FILE } from "../base/physical.ts";
+import { loadPhysicalBackup, isPhysicalBackup } from "../base/physical.ts";
 import type { LoadedBinlog } from "../binlog/scan.ts";
 import {
   settingsAsArguments,
@@ -151,7 +151,7 @@ async function loadDump(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "quer
 async function loadBase(spec: IsolatedMariadbSpec, task: Omit<RestoreTask, "queries">): Promise<LoadedBase> {
   const { choice, resumableSteps = UNRECORDED_STEPS } = task;
   const isStarted = resumableSteps.inPlaceState() !== null;
-  if (choice.backup.file === PHYSICAL_BACKUP_FILE) {
+  if (isPhysicalBackup(choice.backup)) {
     if (isStarted) await resumableSteps.startOver("a partly extracted physical backup cannot be continued");
     await resumableSteps.recordStage("arriving");
     await loadPhysicalBackup(spec, task);

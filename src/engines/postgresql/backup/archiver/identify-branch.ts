@@ -14,9 +14,9 @@ import { identifySystem, readServerWal, fetchTimelineHistory } from "./replicati
 import { querySourceRow, type PostgresqlBackupSource } from "../source.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import type { BackupContext } from "../../../backup/contract.ts";
-import { COMPRESSED_SEGMENT_SUFFIX, WAL_BATCH_DIR } from "../stored-layout.ts";
+import { WAL_BATCH_DIR } from "../stored-layout.ts";
 import { walSegmentName, segmentStart } from "../wal/segments.ts";
-import { decompressPieces } from "../../../backup/zstd-pieces.ts";
+import { decompressPieces, ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
 import { readStoredFile } from "../../../backup/stored-file.ts";
 
 export interface IdentifiedBranch {
@@ -76,7 +76,7 @@ export async function readArchivedWalMark(
   const name = walSegmentName(batch.line, from, segmentBytes);
   let reason = "";
   // The segment in which a batch ends is usually partial.
-  const complete = [name + COMPRESSED_SEGMENT_SUFFIX, name];
+  const complete = [name + ZSTD_SUFFIX, name];
   for (const file of batch.to < start + segmentBytes ? [`${name}.partial`, ...complete] : complete)
     try {
       const stored = await readStoredFile(
@@ -85,9 +85,7 @@ export async function readArchivedWalMark(
         `/${WAL_BATCH_DIR}/${file}`,
         reader.signal,
       );
-      const segment = file.endsWith(COMPRESSED_SEGMENT_SUFFIX)
-        ? await buffer(decompressPieces([stored]))
-        : stored;
+      const segment = file.endsWith(ZSTD_SUFFIX) ? await buffer(decompressPieces([stored])) : stored;
       return computeWalMark(segment.subarray(from - start, to - start), from);
     } catch (cause) {
       if (reader.signal.aborted || !(cause instanceof OutlastError)) throw cause;

@@ -23,7 +23,8 @@ import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { computeWalMark, type WalRange } from "../wal/mark.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
 import { compressSegments } from "../wal/compressed-segments.ts";
-import { COMPRESSED_SEGMENT_SUFFIX, WAL_BATCH_DIR } from "../stored-layout.ts";
+import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { WAL_BATCH_DIR } from "../stored-layout.ts";
 
 const spoolSchema = z.object({
   cluster: z.string(),
@@ -169,10 +170,10 @@ export async function stageBatch(spool: WalSpool, range: WalRange, signal: Abort
     .map((start) => spoolSegmentFile(spool, start));
   const present = new Set(await listDirectory(walDirectory(spoolDirectory)));
   await compressSegments(
-    complete.filter((file) => !present.has(basename(file) + COMPRESSED_SEGMENT_SUFFIX)),
+    complete.filter((file) => !present.has(basename(file) + ZSTD_SUFFIX)),
     signal,
   );
-  for (const copy of complete.map((file) => file + COMPRESSED_SEGMENT_SUFFIX))
+  for (const copy of complete.map((file) => file + ZSTD_SUFFIX))
     await link(copy, join(directory, basename(copy)));
   if (range.to > completeTo) {
     // Left plain, it shares its beginning with the previous batch.
@@ -188,7 +189,7 @@ export async function stageBatch(spool: WalSpool, range: WalRange, signal: Abort
 export async function trimSpool(spool: WalSpool, position: number): Promise<void> {
   for (const start of await segmentsIn(spool)) {
     if (start >= segmentStart(position, spool.segmentBytes)) return;
-    await rm(spoolSegmentFile(spool, start) + COMPRESSED_SEGMENT_SUFFIX, { force: true });
+    await rm(spoolSegmentFile(spool, start) + ZSTD_SUFFIX, { force: true });
     await rm(spoolSegmentFile(spool, start));
   }
 }

@@ -140,7 +140,7 @@ async function runBaseBackup(task: PgBasebackupTask): Promise<BackupRecord> {
   const sampled = sample(walClock, sampling.signal);
   sampled.catch(reportedElsewhere); // a lost connection is reported after the backup, instead of crashing the process
   const store = (from: PipelineCommand) =>
-    repository.storeCompressedTar(
+    repository.storeArchive(
       from,
       { id, file: COMPRESSED_BACKUP_FILE, member: extractsManifest ? BACKUP_MANIFEST_FILE : null, partBytes },
       { signal, progress: onProgress },

@@ -6,7 +6,7 @@ import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
 import { listDirectory } from "../../../../platform/runtime/files/files.ts";
 import { forEachConcurrently } from "../../../../platform/runtime/for-each-concurrently.ts";
 import { availableThreads, startThread, type Thread } from "../../../../platform/runtime/threads.ts";
-import { COMPRESSED_SEGMENT_SUFFIX } from "../stored-layout.ts";
+import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
 import type { SegmentRequest } from "./segment-thread.ts";
 
 const THREADS_MAX = 4;
@@ -33,14 +33,14 @@ export const compressSegments = (files: readonly string[], signal: AbortSignal):
     const target = `${source}.new`;
     await rm(target, { force: true });
     await run({ action: "compress", source, target, owner: null });
-    await rename(target, source + COMPRESSED_SEGMENT_SUFFIX);
+    await rename(target, source + ZSTD_SUFFIX);
   });
 
 /** Moves the files of a batch into `directory`, decompressed, and gives them to that directory's owner. */
 export async function unpackSegments(fetched: string, directory: string, signal: AbortSignal): Promise<void> {
   const owner = await foreignOwner(directory);
   await forEachInThreads(await listDirectory(fetched), signal, async (name, run) => {
-    const [source, plainName] = [join(fetched, name), basename(name, COMPRESSED_SEGMENT_SUFFIX)];
+    const [source, plainName] = [join(fetched, name), basename(name, ZSTD_SUFFIX)];
     await run({
       action: plainName === name ? "copy" : "decompress",
       source,

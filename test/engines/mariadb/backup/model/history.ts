@@ -202,7 +202,7 @@ async function play(
   };
 
   await record(-2);
-  assert.equal((await rig.take(server, WORKLOAD)).file, seed % 2 === 0 ? "copy.xbstream" : "copy.sql");
+  assert.equal((await rig.take(server, WORKLOAD)).file, seed % 2 === 0 ? "copy.xbstream.zst" : "copy.sql");
   await record(-1);
   for (const [step, kind] of steps.entries()) {
     await commitPrepared();

@@ -1,5 +1,5 @@
-// Compresses a tar stream before the repository receives it, which reduces the time spent on hashing, encrypting and reading back.
-import type { TarChunk } from "./tar-chunks.ts";
+// Compresses an archive before the repository receives it, which reduces the time spent on hashing, encrypting and reading back.
+import type { ArchivePiece } from "./split-archive.ts";
 import { compressPiece } from "./zstd-pieces.ts";
 
 /**
@@ -8,16 +8,16 @@ import { compressPiece } from "./zstd-pieces.ts";
 const PART_GROWTH_RATIO = 1 / 8;
 
 /**
- * Yields "next-part" between parts. Each part is a tar of its own, and all but the last hold at least `partBytes`
+ * Yields "next-part" between parts. Each part is an archive of its own, and all but the last hold at least `partBytes`
  * before compression.
  */
-export function* compressTar(
-  tar: Iterable<TarChunk>,
+export function* compressArchive(
+  pieces: Iterable<ArchivePiece>,
   partBytes: number,
 ): Generator<Uint8Array | "next-part"> {
   let [bytes, partEnd] = [0, partBytes];
   let isFull = false;
-  for (const { bytes: chunk, endsFile } of tar) {
+  for (const { bytes: chunk, endsFile } of pieces) {
     if (isFull) {
       yield "next-part";
       partEnd = bytes + Math.max(partBytes, bytes * PART_GROWTH_RATIO);

@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { removeTree } from "../../platform/runtime/files/files.ts";
 import { seededRandom } from "../../platform/runtime/random.ts";
 import { runCommandOk } from "../../platform/runtime/process.ts";
-import { compressTar } from "./compressed-tar.ts";
+import { compressArchive } from "./compress-archive.ts";
 import { decompressPieces } from "./zstd-pieces.ts";
-import { splitTar, type WantedMember } from "./tar-chunks.ts";
+import { splitArchive, type WantedMember, type ArchiveFormat } from "./split-archive.ts";
 
 const LARGE = 2_500_000;
 const BLOCK = 512;
@@ -30,19 +30,23 @@ async function all<T>(stream: AsyncIterable<T>): Promise<T[]> {
   for await (const one of stream) found.push(one);
   return found;
 }
-function split(tar: Buffer, readBytes: number, wanted?: WantedMember) {
+function split(tar: Buffer, readBytes: number, wanted?: WantedMember, format: ArchiveFormat = "tar") {
   let at = 0;
-  return splitTar((into) => {
-    const count = tar.subarray(at, at + readBytes).copy(into);
-    at += count;
-    return count;
-  }, wanted);
+  return splitArchive(
+    format,
+    (into) => {
+      const count = tar.subarray(at, at + readBytes).copy(into);
+      at += count;
+      return count;
+    },
+    wanted,
+  );
 }
 const pieces = (...input: Parameters<typeof split>) =>
   Array.from(split(...input), ({ bytes }) => Buffer.from(bytes));
 function packedInParts(tar: Buffer, partBytes: number): Buffer[] {
   const parts: Uint8Array[][] = [[]];
-  for (const bytes of compressTar(split(tar, 70_000), partBytes))
+  for (const bytes of compressArchive(split(tar, 70_000), partBytes))
     if (bytes === "next-part") parts.push([]);
     else parts.at(-1)?.push(bytes);
   return parts.map((part) => Buffer.concat(part));
@@ -108,6 +112,26 @@ test("members of any sizes pass through unchanged, also if the stream ends early
     for (const whole of [tar, tar.subarray(0, Math.floor(random.next() * tar.length))])
       assert.ok(Buffer.concat(pieces(whole, 9_999)).equals(whole), `seed ${seed}`);
   }
+});
+
+function xbstreamChunk(type: string, path: string, payload?: Buffer): Buffer {
+  const [start, fields] = [Buffer.from(`XBSTCK01\0${type}\0\0\0\0${path}`), Buffer.alloc(20)];
+  start.writeUInt32LE(path.length, 10);
+  fields.writeUInt32LE(payload?.length ?? 0);
+  return Buffer.concat(payload === undefined ? [start] : [start, fields, payload]);
+}
+
+test("an xbstream's pieces do not depend on what precedes them, and unknown chunks pass through", () => {
+  const split = (stream: Buffer) => pieces(stream, 9_999, undefined, "xbstream");
+  const [table, end] = [xbstreamChunk("P", "t.ibd", member("", LARGE)), xbstreamChunk("E", "t.ibd")];
+  const log = xbstreamChunk("P", "log", Buffer.alloc(777));
+  const later = Buffer.concat([log, end, table, end, xbstreamChunk("R", "t.ibd"), table]);
+  assert.deepEqual(split(later).slice(1, 4), split(table));
+  for (const length of [5, 16, 25, 900, LARGE, later.length])
+    assert.ok(
+      Buffer.concat(split(later.subarray(0, length))).equals(later.subarray(0, length)),
+      String(length),
+    );
 });
 
 test("each part is a valid tar, even if a long name has a header of its own", async (t) => {
