@@ -33,7 +33,17 @@ export async function startSource(version: string, root: string, signal: AbortSi
     const psql = [program("psql"), "-XAtq", "-vON_ERROR_STOP=1", "-h", sockets];
     return (await runCommandOk(psql, { ...options, input })).stdout.trim();
   }
-  const initdb = [program("initdb"), "-D", directory, "-U", "admin", "-A", "trust", "--data-checksums"];
+  const initdb = [
+    program("initdb"),
+    "-D",
+    directory,
+    "-U",
+    "admin",
+    "-A",
+    "trust",
+    "--data-checksums",
+    "--encoding=UTF8",
+  ];
   await runCommandOk(asUnprivilegedUser(initdb), options);
   const settings = [
     "listen_addresses='127.0.0.1'",

@@ -1,8 +1,8 @@
 // Reports how far a restore has come with fetching, and how long the rest will take. A fetch of a few seconds prints nothing.
 import type { BackupRecord } from "../../core/backup.ts";
-import { OutlastError } from "../../core/outcome.ts";
 import { formatDuration } from "../../core/text/quantities.ts";
 import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
+import { errorMessage } from "../../platform/runtime/error-message.ts";
 import type { BackupContext } from "./contract.ts";
 import { REPORT_INTERVAL_MS } from "./transfer-progress.ts";
 
@@ -43,9 +43,7 @@ export function withFetchProgress<Task extends Pick<BackupContext, "repository" 
     try {
       totalBytes ??= (await repository.storedBytes?.(fetched, ended)) ?? null;
     } catch (cause) {
-      if (ended.aborted) return;
-      if (!(cause instanceof OutlastError)) throw cause;
-      progress(`the remaining time is unknown: ${cause.failure.what}`);
+      if (!ended.aborted) progress(`the remaining time is unknown: ${errorMessage(cause)}`);
     }
   }
 

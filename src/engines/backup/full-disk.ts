@@ -9,9 +9,10 @@ export async function translateDiskFull<T>(directory: string, writing: Promise<T
     return await writing;
   } catch (cause) {
     const isFull =
-      cause instanceof OutlastError &&
-      (cause.failure.code === "REPOSITORY_FULL" ||
-        /no space left on device|disk quota exceeded/i.test(cause.failure.what));
+      cause instanceof OutlastError
+        ? cause.failure.code === "REPOSITORY_FULL" ||
+          /no space left on device|disk quota exceeded/i.test(cause.failure.what)
+        : ["ENOSPC", "EDQUOT"].includes((cause as NodeJS.ErrnoException | null)?.code ?? "");
     if (!isFull) throw cause;
     throw new OutlastError({
       code: "DISK_FULL",

@@ -140,7 +140,7 @@ test("a record in a newer format protects its data", async (t) => {
   const { open, files, restic, added, oldData } = await setUp(t);
   await oldData("new");
   const newer = await added(() =>
-    restic("backup", "--stdin", "--tag", "outlast-backup=2,id=new,workload=shop"),
+    restic("backup", "--stdin", "--tag", "outlast-backup=3,id=new,workload=shop"),
   );
   const unreadable = failsWith("BACKUP_RECORD_UNREADABLE", newer.slice(0, 8));
   await assert.rejects(open().drop([], false, signal), unreadable);

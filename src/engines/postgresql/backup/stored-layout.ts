@@ -2,5 +2,7 @@
 
 export const COMPRESSED_BACKUP_FILE = "copy.tar.zst";
 
-/** The directory of a batch's snapshot. Its complete segments are compressed, unless release 0.1.0 stored them. */
+/** The directory of a batch's snapshot. */
 export const WAL_BATCH_DIR = "log";
+/** The `file` of a batch whose complete segments may be compressed. */
+export const COMPRESSED_WAL_FILES = `${WAL_BATCH_DIR}/*.zst`;

@@ -11,7 +11,8 @@ const TAIL_MAX = 64 * 1024;
 const MESSAGE_MAX = 600;
 /** The time that the processes get to clean up after SIGINT. */
 const GRACE_MS = 10_000;
-const POLL_MS = 1_000;
+/** What a process writes after the last poll is not counted. */
+const POLL_MS = 100;
 
 export interface PipelineCommand {
   readonly argv: readonly string[];
@@ -41,7 +42,7 @@ export interface PipelineStage extends Pick<ManagedProcess, "process" | "exited"
 
 /** What a data path works with. A process is connected by a file descriptor, or by a stream of this process ("pipe"). */
 export interface Pipeline extends Required<PipelineOptions> {
-  /** With a file descriptor, `progress` is called every second. With "pipe", the data path has to call it. */
+  /** With a file descriptor, `progress` is called regularly. With "pipe", the data path has to call it. */
   startSource(stdout: number | "pipe"): Promise<PipelineStage>;
   startSink(stdin: number | "pipe"): Promise<PipelineStage & { stdout(): string }>;
   /** Holds a resource until all processes have exited, so that no sink sees a clean end of input after a failure. */
@@ -141,7 +142,7 @@ function abbreviate(stderr: string): string {
   return `${all.split("\n", 1)[0]?.slice(0, MESSAGE_MAX)}\n${all.slice(-MESSAGE_MAX)}`;
 }
 
-/** Reports every second how many bytes the process has written, if /proc provides that. */
+/** Reports regularly how many bytes the process has written, if /proc provides that. */
 export function watchBytesWritten(
   { pid }: ManagedProcess["process"],
   progress: (bytes: number) => void,

@@ -199,7 +199,7 @@ test("a record survives conversion to labels, and damaged labels or other format
   const { snapshot, ...groupRecords } = named;
   assert.equal(labelsToRecord(recordToLabels(groupRecords), "itself")?.snapshot, "itself", snapshot);
   const labels = recordToLabels(named);
-  assert.equal(labelsToRecord(["outlast-backup=2", ...labels.slice(1)], "s"), null);
+  assert.equal(labelsToRecord(["outlast-backup=3", ...labels.slice(1)], "s"), null);
   for (const label of labels.filter((each) => !/^(?:name|of|admin|snapshot)=/.test(each)))
     assert.equal(
       labelsToRecord(

@@ -3,8 +3,10 @@
 import type { BackupRecord } from "../../../core/backup.ts";
 import { parseBranch, formatBranch } from "../../../engines/backup/timeline-branch.ts";
 
-/** The version of the label format. This release does not read newer versions (docs/reference/formats.md). */
-const FORMAT = "outlast-backup=1";
+/** The versions that this release reads (docs/reference/formats.md). */
+const FORMATS = ["outlast-backup=1", "outlast-backup=2"] as const;
+/** Only records of these files have version 2, so that release 0.1.0 asks for an upgrade instead of taking their data for damaged. */
+const VERSION_2_FILES = ["log/*.zst", "copy.xbstream.zst"];
 /** The label prefix of a data snapshot, followed by the ID of the record that the data belongs to. */
 export const DATA_LABEL_PREFIX = "data-of=";
 
@@ -56,7 +58,7 @@ export function recordToLabels(
     "snapshot",
   ] as const;
   return [
-    FORMAT,
+    FORMATS[record.kind !== "proof" && VERSION_2_FILES.includes(record.file ?? "") ? 1 : 0],
     ...fields.flatMap((field) => {
       const value = record[field] ?? null;
       return value === null ? [] : [`${field}=${value}`];
@@ -74,7 +76,7 @@ export function recordToLabels(
 
 /** Returns null if the labels are not a record that this release understands. */
 export function labelsToRecord(labels: readonly string[], snapshot: string): BackupRecord | null {
-  if (!labels.includes(FORMAT)) return null;
+  if (!FORMATS.some((format) => labels.includes(format))) return null;
   const fields = new Map(
     labels.map((label) => {
       const at = label.indexOf("=");

@@ -37,7 +37,7 @@ export interface ResticOptions {
 
 export interface ResticCallOptions
   extends Pick<RunCommandOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes" | "onStderr" | "graceMs"> {
-  /** Called every second with the bytes that restic has written. */
+  /** Called regularly with the bytes that restic has written. */
   readonly progress?: ((bytes: number) => void) | undefined;
   /** An exit code besides 0 that the caller handles itself. */
   readonly acceptedCode?: number;

@@ -4,6 +4,7 @@ import { basename, dirname, resolve } from "node:path";
 import * as z from "zod";
 import type { RepositorySpec } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -233,7 +234,10 @@ export function openResticRepository(
       const { stdout } = await calls.read(["stats", "--json", ...snapshots], signal, {
         graceMs: READER_GRACE_MS,
       });
-      return statsSchema.parse(JSON.parse(stdout)).total_size;
+      // restic 0.19.0 prints its progress first.
+      const { data } = statsSchema.safeParse(parseJsonOrNull(stdout.trim().split("\n").at(-1) ?? ""));
+      if (data === undefined) throw fail("restic stats did not report a size");
+      return data.total_size;
     },
     async storeRecord(record, signal) {
       if (readFrom !== undefined)

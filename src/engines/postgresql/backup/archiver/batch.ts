@@ -10,6 +10,7 @@ import { type BranchRecord, branchBatchesOf } from "./choose-branch.ts";
 import { walMarkStart, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
 import { contiguousRange, spooledWalMark, type WalSpool, stageBatch, walDirectory } from "./spool.ts";
+import { COMPRESSED_WAL_FILES } from "../stored-layout.ts";
 import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */
@@ -158,6 +159,7 @@ export function spoolArchiveOf(
         name: null,
         admin,
         of: null,
+        file: COMPRESSED_WAL_FILES,
         snapshot,
       };
       await repository.storeRecord(record, signal);

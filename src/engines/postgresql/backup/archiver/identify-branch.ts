@@ -17,6 +17,7 @@ import type { BackupContext } from "../../../backup/contract.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 import { walSegmentName, segmentStart } from "../wal/segments.ts";
 import { decompressPieces, ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import { readStoredFile } from "../../../backup/stored-file.ts";
 
 export interface IdentifiedBranch {
@@ -88,9 +89,9 @@ export async function readArchivedWalMark(
       const segment = file.endsWith(ZSTD_SUFFIX) ? await buffer(decompressPieces([stored])) : stored;
       return computeWalMark(segment.subarray(from - start, to - start), from);
     } catch (cause) {
-      if (reader.signal.aborted || !(cause instanceof OutlastError)) throw cause;
-      if (cause.failure.code === "REPOSITORY_UNREACHABLE") throw cause;
-      reason ||= cause.failure.what;
+      const failure = cause instanceof OutlastError ? cause.failure : null;
+      if (reader.signal.aborted || failure?.code === "REPOSITORY_UNREACHABLE") throw cause;
+      reason ||= failure?.what ?? errorMessage(cause);
     }
   reader.progress(`warning: WAL segment ${name} cannot be read from batch ${batch.id}: ${reason}`);
   return null;

@@ -15,6 +15,7 @@ import {
   fileSize,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
+import { diskSpace } from "../../../../platform/runtime/files/disk-space.ts";
 import { readSpoolDescription, spoolDescriptionFile } from "../../../backup/spool-description.ts";
 import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 import { spoolFailure } from "../../../backup/work-directory.ts";
@@ -169,12 +170,14 @@ export async function stageBatch(spool: WalSpool, range: WalRange, signal: Abort
     .filter((start) => start < completeTo)
     .map((start) => spoolSegmentFile(spool, start));
   const present = new Set(await listDirectory(walDirectory(spoolDirectory)));
-  await compressSegments(
-    complete.filter((file) => !present.has(basename(file) + ZSTD_SUFFIX)),
-    signal,
-  );
-  for (const copy of complete.map((file) => file + ZSTD_SUFFIX))
-    await link(copy, join(directory, basename(copy)));
+  const plain = new Set(complete.filter((file) => !present.has(basename(file) + ZSTD_SUFFIX)));
+  // A backlog must be archived even if its copies would take the server's share of the disk. restic then compresses it.
+  if ((await diskSpace(spoolDirectory)).freeBytes >= (complete.length + plain.size) * segmentBytes) {
+    await compressSegments([...plain], signal);
+    plain.clear();
+  }
+  for (const file of complete.map((each) => (plain.has(each) ? each : each + ZSTD_SUFFIX)))
+    await link(file, join(directory, basename(file)));
   if (range.to > completeTo) {
     // Left plain, it shares its beginning with the previous batch.
     const partial = join(directory, `${walSegmentName(timeline, completeTo, segmentBytes)}.partial`);

@@ -2,7 +2,7 @@
 import { chmod, copyFile, link, open, rename, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupRecord, TimelineHistory } from "../../../../core/backup.ts";
-import { definiteError, type OutlastError } from "../../../../core/outcome.ts";
+import { definiteError, OutlastError } from "../../../../core/outcome.ts";
 import { CONFIG_FILE_MODE } from "../../config/restore-overrides.ts";
 import {
   listDirectory,
@@ -10,6 +10,8 @@ import {
   removeTree,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
+import { errorMessage } from "../../../../platform/runtime/error-message.ts";
+import { translateDiskFull } from "../../../backup/full-disk.ts";
 import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
 import { branchAt, labelledHistoryFile, lastTimeline, formatLsn } from "../../../backup/timeline-branch.ts";
 import type { RestoreTask, BackupContext } from "../../../backup/contract.ts";
@@ -45,8 +47,21 @@ export async function fetchWalBatch(
     await makeOwnedDirectory(await foreignOwner(owner), directory);
   if (repository.postgresql !== undefined)
     return await repository.postgresql.fetchWal(log, range, segments, signal);
-  await repository.restoreDirectory(log.snapshot, fetched, signal, { needsOnlyContents: true });
-  await unpackSegments(join(fetched, WAL_BATCH_DIR), segments, signal);
+  const fetching = repository
+    .restoreDirectory(log.snapshot, fetched, signal, { needsOnlyContents: true })
+    .then(() => unpackSegments(join(fetched, WAL_BATCH_DIR), segments, signal));
+  await translateDiskFull(owner, fetching).catch((cause: unknown) => {
+    if (signal.aborted || cause instanceof OutlastError) throw cause;
+    if (cause instanceof Error && "syscall" in cause)
+      throw definiteError(
+        "NOT_ON_DISK",
+        3,
+        `the fetched WAL cannot be written: ${cause.message}`,
+        targetDirectory,
+        "check that directory's permissions and its disk, then run the command again",
+      );
+    throw walMissingError(log.id, `a segment cannot be decompressed (${errorMessage(cause)})`);
+  });
   await removeTree(fetched);
 }
 

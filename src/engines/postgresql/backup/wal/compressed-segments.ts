@@ -31,9 +31,11 @@ async function forEachInThreads(
 export const compressSegments = (files: readonly string[], signal: AbortSignal): Promise<void> =>
   forEachInThreads(files, signal, async (source, run) => {
     const target = `${source}.new`;
-    await rm(target, { force: true });
-    await run({ action: "compress", source, target, owner: null });
-    await rename(target, source + ZSTD_SUFFIX);
+    const removeUnfinished = () => rm(target, { force: true });
+    await removeUnfinished();
+    await run({ action: "compress", source, target, owner: null })
+      .then(() => rename(target, source + ZSTD_SUFFIX))
+      .finally(removeUnfinished);
   });
 
 /** Moves the files of a batch into `directory`, decompressed, and gives them to that directory's owner. */
