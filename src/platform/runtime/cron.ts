@@ -25,12 +25,22 @@ export function isTimeZone(timeZone: string): boolean {
   }
 }
 
+/** Each answer takes croner a fifth of a millisecond, and a report asks the same questions for every test that has the schedule. */
+const nextRunsMs = new Map<string, number>();
+const REMEMBERED_MAX = 10_000;
+
 /** The next time that the schedule is due after `fromMs`. */
 export function nextCronRunMs(schedule: BackupSchedule, fromMs: number): number {
   if (schedule.kind === "every") return fromMs + schedule.ms;
   const { pattern, timeZone } = schedule;
-  const next = new Cron(pattern, { timezone: timeZone, paused: true }).nextRun(new Date(fromMs));
-  return next?.getTime() ?? Number.POSITIVE_INFINITY;
+  const key = `${fromMs} ${timeZone} ${pattern}`;
+  const nextMs =
+    nextRunsMs.get(key) ??
+    new Cron(pattern, { timezone: timeZone, paused: true }).nextRun(new Date(fromMs))?.getTime() ??
+    Number.POSITIVE_INFINITY;
+  if (nextRunsMs.size >= REMEMBERED_MAX) nextRunsMs.clear();
+  nextRunsMs.set(key, nextMs);
+  return nextMs;
 }
 
 /**

@@ -4,8 +4,10 @@
 //   steps      Each step adds files, and the progress file lists them all. Unlisted files are from an incomplete step
 //              and are deleted. If a listed file has changed, the restore starts from scratch.
 //   in place   The engine modifies the files. Only its driver knows whether the restore can resume.
+import { lstatSync } from "node:fs";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import * as z from "zod";
 import { OutlastError } from "../../../core/outcome.ts";
 import {
@@ -19,7 +21,6 @@ import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { formatBranch } from "../../../engines/backup/timeline-branch.ts";
 import type { RestoreChoice } from "../../../engines/backup/restore-choice.ts";
 import type { RestoreDelivery } from "../../../engines/backup/contract.ts";
-import { walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
 import { translateDiskFull } from "../../../engines/backup/full-disk.ts";
 import type { InPlaceRestoreState, RestoreSteps } from "../../../engines/backup/restore-directory.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
@@ -218,10 +219,17 @@ function parseProgress(text: string): RecordedProgress | null {
   return progressSchema.safeParse(parseJsonOrNull(text)).data ?? null;
 }
 
-async function filesOf(directory: string): Promise<Record<string, string>> {
-  const files: Record<string, string> = {};
-  for await (const { name, stats } of walkDirectoryTree(directory, { withDirectories: true }))
-    files[name] = stats.isDirectory() ? "folder" : `${stats.size} ${stats.mtimeMs}`;
+/** Other events are handled after this many files. */
+const FILES_PER_TURN = 1_000;
+
+/** Every step lists all files, and asynchronous calls would take five times as long. */
+async function filesOf(directory: string, prefix = "", files: Record<string, string> = {}) {
+  for (const [index, name] of (await listDirectory(directory)).entries()) {
+    if (index % FILES_PER_TURN === 0) await setImmediate();
+    const stats = lstatSync(`${directory}/${name}`);
+    files[prefix + name] = stats.isDirectory() ? "folder" : `${stats.size} ${stats.mtimeMs}`;
+    if (stats.isDirectory()) await filesOf(join(directory, name), `${prefix}${name}/`, files);
+  }
   return files;
 }
 
