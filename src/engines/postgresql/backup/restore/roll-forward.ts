@@ -74,6 +74,11 @@ export async function canResumeReplay(
 export const replaySettings = ({ branch, target }: WalReplay): Record<string, string> => ({
   ...Object.fromEntries(Object.entries(target.limits).map(([setting, value]) => [setting, String(value)])),
   allow_in_place_tablespaces: "on",
+  // Replay is one process. With these, another one computes the checksums of its pages and writes them.
+  bgwriter_delay: "10ms",
+  bgwriter_lru_maxpages: "100000",
+  bgwriter_lru_multiplier: "10",
+  bgwriter_flush_after: "0",
   recovery_target_timeline: branch.length === 1 ? "current" : String(lastTimeline(branch).timeline),
 });
 
