@@ -1,6 +1,6 @@
 // Deletion and verification on a real restic repository that is damaged, or in use by others.
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { existsSync, globSync, statSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,6 +9,7 @@ import { test, type TestContext } from "node:test";
 import { fileBackupDriver } from "../../../src/engines/files/backup/driver.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../support/example-backup-record.ts";
 import { openResticRepository } from "../../../src/storage/backup/repository/restic-repository.ts";
+import { seal } from "../../../src/storage/backup/repository/quick-key.ts";
 import { runBackupScheduler } from "../../../src/storage/backup/scheduler/scheduler.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import type { BackupRecord } from "../../../src/core/backup.ts";
@@ -61,6 +62,23 @@ async function setUp(t: TestContext) {
     added(() => open().storeRecord({ ...EXAMPLE_BACKUP_RECORD, ...fields }, signal));
   return { root, path, open, files, restic, added, oldData, record };
 }
+
+test("deleting batches merges the index once it has thousands of files", async (t) => {
+  const { path, open, restic, oldData, record } = await setUp(t);
+  for (const id of ["a", "b", "c"]) await record({ kind: "log", id, snapshot: await oldData(id) });
+  const indexFiles = async () => (await readdir(join(path, "index"))).length;
+  await open().drop(["a"], false, signal);
+  assert.equal(await indexFiles(), 6);
+  const { encrypt, mac } = JSON.parse((await restic("cat", "masterkey", "--quiet")).stdout);
+  const key = Buffer.concat([encrypt, mac.k, mac.r].map((part) => Buffer.from(part, "base64")));
+  for (let count = 0; count < 2_000; count += 1) {
+    const file = seal(key, '{"packs":[]}');
+    await writeFile(join(path, "index", createHash("sha256").update(file).digest("hex")), file);
+  }
+  await open().drop(["b"], false, signal);
+  assert.equal(await indexFiles(), 1);
+  await open().check("100%", signal);
+});
 
 test("an unreadable record is reported, nothing is deleted, and new backups go on", async (t) => {
   const { path, open, files, oldData, record } = await setUp(t);

@@ -199,6 +199,9 @@ test("a record survives conversion to labels, and damaged labels or other format
   const { snapshot, ...groupRecords } = named;
   assert.equal(labelsToRecord(recordToLabels(groupRecords), "itself")?.snapshot, "itself", snapshot);
   const labels = recordToLabels(named);
+  const compressed = { ...named, file: "copy.xbstream.zst" };
+  assert.deepEqual([labels[0], recordToLabels(compressed)[0]], ["outlast-backup=1", "outlast-backup=2"]);
+  assert.deepEqual(labelsToRecord(recordToLabels(compressed), "elsewhere"), compressed);
   assert.equal(labelsToRecord(["outlast-backup=3", ...labels.slice(1)], "s"), null);
   for (const label of labels.filter((each) => !/^(?:name|of|admin|snapshot)=/.test(each)))
     assert.equal(

@@ -1,7 +1,7 @@
 // The messages are actual output of restic 0.14 for failing directories, SFTP servers and buckets.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { repositoryFailure } from "./restic-failures.ts";
+import { hasOnlyMetadataErrors, repositoryFailure } from "./restic-failures.ts";
 
 const notOpened = (why: string) =>
   `Fatal: unable to open config file: Stat: ${why}\nIs there a repository at the following location?\ns3:http://vault/backups/x\n`;
@@ -70,3 +70,12 @@ for (const [code, expected, output] of CASES)
     assert.match(what, expected);
     assert.doesNotMatch(what, /\n|Is there a repository|Fatal/);
   });
+
+test("a restore's errors count as those of metadata only if all of them are", () => {
+  const owner = "ignoring error for /log/a.zst: lchown out/log/a.zst: invalid argument\n";
+  const older = "ignoring error for /log: Lchown: lchown out/log: operation not permitted\n";
+  const content = "ignoring error for /log/b.zst: ciphertext verification failed\n";
+  const end = (count: number) => `Fatal: There were ${count} errors\n`;
+  const outputs = [owner + older + end(2), owner + content + end(2), owner, "Fatal: no snapshot found\n"];
+  assert.deepEqual(outputs.map(hasOnlyMetadataErrors), [true, false, false, false]);
+});
