@@ -68,7 +68,7 @@ export function withFetchProgress<Task extends Pick<BackupContext, "repository" 
   async function watch(snapshot: string, fetch: (onBytes: (bytes: number) => void) => Promise<void>) {
     if (begun === null && !snapshots.includes(snapshot)) return await fetch(() => undefined);
     arrivedMs = clock.nowMs();
-    reportedMs ||= arrivedMs;
+    if (begun === null) reportedMs = arrivedMs;
     begun ??= { atMs: arrivedMs, snapshots: snapshots.slice(snapshots.indexOf(snapshot)) };
     const [earlierBytes, ended] = [bytes, new AbortController()];
     const reporting = report(begun, AbortSignal.any([signal, ended.signal]));

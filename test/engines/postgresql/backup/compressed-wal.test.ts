@@ -6,7 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { createSpool, fillSpool, contiguousRange, stageBatch, trimSpool } from "../../../../src/engines/postgresql/backup/archiver/spool.ts";
+import {
+  createSpool,
+  fillSpool,
+  contiguousRange,
+  stageBatch,
+  trimSpool,
+} from "../../../../src/engines/postgresql/backup/archiver/spool.ts";
 import { fetchWalBatch } from "../../../../src/engines/postgresql/backup/restore/fetch-wal.ts";
 import { parseSegmentFiles, walSegmentName } from "../../../../src/engines/postgresql/backup/wal/segments.ts";
 import { openResticRepository } from "../../../../src/storage/backup/repository/restic-repository.ts";
@@ -45,10 +51,15 @@ async function setUp(segments: number, spoolParent?: string) {
     stage: async () => await stageBatch(spool, (await contiguousRange(spool)) ?? assert.fail(), signal),
     /** Stores the staged batch, and returns the digest of its fetched segments. */
     async roundTrip(staged: string, parent = root.path) {
-      const log = { ...EXAMPLE_BACKUP_RECORD, ...(await repository.storeDirectory(staged, { id: "a" }, signal)) };
+      const log = {
+        ...EXAMPLE_BACKUP_RECORD,
+        ...(await repository.storeDirectory(staged, { id: "a" }, signal)),
+      };
       await fetchWalBatch({ repository, signal }, log, log, join(parent, "batch"), parent);
       const directory = join(parent, "batch", "log");
-      const files = parseSegmentFiles(await readdir(directory)).map((file) => readFile(join(directory, file.name)));
+      const files = parseSegmentFiles(await readdir(directory)).map((file) =>
+        readFile(join(directory, file.name)),
+      );
       return digest(Buffer.concat(await Promise.all(files)));
     },
     [Symbol.asyncDispose]: () => root.remove(),
