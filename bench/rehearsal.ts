@@ -10,7 +10,7 @@ import { removeTree } from "../src/platform/runtime/files/files.ts";
 import { interruptSignal, outlastCommand, runCommandOk } from "../src/platform/runtime/process.ts";
 import type { RehearsalResult } from "../src/verify/rehearsal/result.ts";
 import { measure, type Measured } from "./backup-pgbackrest/measure.ts";
-import { printLine } from "./backup-server.ts";
+import { printProgress } from "../src/platform/runtime/print.ts";
 import { COMMAND_WITHIN_MS, type Subject, SUBJECTS as POSTGRESQL_SUBJECTS } from "./rehearsal/subjects.ts";
 import { MARIADB_AND_MYSQL_SUBJECTS } from "./rehearsal/mariadb-and-mysql.ts";
 import { MONGODB_AND_SQLITE_SUBJECTS } from "./rehearsal/mongodb-and-sqlite.ts";
@@ -100,7 +100,7 @@ async function measureSize(subject: Subject, sizeMB: number): Promise<Runs> {
     const first = turn % CONTENDERS.length;
     for (const name of [...CONTENDERS.slice(first), ...CONTENDERS.slice(0, first)]) {
       runs[name].push(await contenders[name](subject, dumpFileOf(subject, sizeMB)));
-      printLine(`${subject.name}, ${sizeMB} MB, ${name}: ${JSON.stringify(runs[name].at(-1))}`);
+      printProgress(`${subject.name}, ${sizeMB} MB, ${name}: ${JSON.stringify(runs[name].at(-1))}`);
     }
   }
   return runs;

@@ -3,6 +3,7 @@ import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { listDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../src/platform/runtime/process.ts";
+import { timeBareTools } from "./bare-tools.ts";
 import type { DataSet } from "./data-sets.ts";
 import type { DistantS3 } from "./distant-s3.ts";
 import { measure, type Measured } from "./measure.ts";
@@ -18,7 +19,7 @@ export const JOBS = ["first-backup", "nightly-backup", "archive", "restore", "re
 export interface Timing extends Measured {
   readonly job: (typeof JOBS)[number];
   readonly place: Place;
-  readonly tool: ToolName;
+  readonly tool: ToolName | "bare";
   readonly pair: number;
   /** By how much the repository has grown. */
   readonly storedMB: number;
@@ -34,7 +35,8 @@ export interface Bench {
   readonly pairCount: number;
 }
 
-type Turn = Pick<Timing, "place" | "tool" | "pair">;
+type Turn = Pick<Timing, "place" | "pair"> & { readonly tool: ToolName };
+const BARE = { place: "directory", tool: "bare", pair: 0, storedMB: 0 } as const;
 
 const WAL_BYTES_PER_SCALE = 200e6;
 /** The table is small, because reading a large one would add the same time to both tools and flatter the ratio. */
@@ -96,6 +98,12 @@ export async function* timeBackups(bench: Bench): AsyncGenerator<Timing> {
     for (const turn of turns) yield await backUp("nightly", turn);
     for (const turn of turns) await removeTree(repositoryOf(bench, turn, turn.pair).directory);
   }
+  const repository = repositoryOf(bench, { ...BARE, tool: "outlast" }, "bare");
+  await tools.outlast.use(repository);
+  await tools.outlast.initialise();
+  for (const job of ["first-backup", "restore"] as const)
+    yield { job, ...BARE, ...(await timeBareTools(source, job, repository.directory)) };
+  await removeTree(repository.directory);
 }
 
 /** Returns the segments that the server keeps for archiving. */
@@ -138,4 +146,6 @@ export async function* timeWal(bench: Bench): AsyncGenerator<Timing> {
     );
     await removeTree(repository.directory);
   }
+  await source.sql("select pg_copy_physical_replication_slot('held', 'bare')");
+  yield { job: "archive", ...BARE, ...(await timeBareTools(source, "archive", "")) };
 }

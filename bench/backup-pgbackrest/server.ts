@@ -62,6 +62,8 @@ export async function startSource(version: string, root: string, signal: AbortSi
     port,
     pid: Number.parseInt(await readFile(join(directory, "postmaster.pid"), "utf8"), 10),
     url: `postgres://admin@127.0.0.1:${port}/postgres?sslmode=disable`,
+    /** For PostgreSQL's own programs. */
+    env: { ...env, PATH: `${program("")}:${process.env["PATH"]}` },
     sql,
     control,
     pgbench: (...args: string[]) => runCommandOk([program("pgbench"), ...args], options),

@@ -2,7 +2,7 @@
 import { median } from "../../src/verify/evidence/summary.ts";
 import { type Bar, reported } from "../report.ts";
 import type { DataSetName } from "./data-sets.ts";
-import { JOBS, type Timing, type ToolName } from "./jobs.ts";
+import { JOBS, type Timing } from "./jobs.ts";
 
 export const SCALES = { small: 1, large: 10 } as const;
 
@@ -24,7 +24,7 @@ const atMost = (name: string, figure: number, unit: string, max: number): Bar =>
 });
 
 function barOf(name: string, timings: readonly StoredTiming[]): Bar[] {
-  const medianOf = (wanted: ToolName, field: "ms" | "storedMB") =>
+  const medianOf = (wanted: Timing["tool"], field: "ms" | "storedMB") =>
     median(timings.filter(({ tool }) => tool === wanted).map((each) => each[field]));
   const [ours, theirs, [first]] = [medianOf("outlast", "ms"), medianOf("pgbackrest", "ms"), timings];
   if (ours === null || theirs === null || first === undefined) return [];
@@ -32,7 +32,9 @@ function barOf(name: string, timings: readonly StoredTiming[]): Bar[] {
     first.job === "nightly-backup"
       ? `, ${medianOf("outlast", "storedMB")} and ${medianOf("pgbackrest", "storedMB")} MB`
       : "";
-  const label = `${name} (${(ours / 1_000).toFixed(1)} and ${(theirs / 1_000).toFixed(1)} s${stored})`;
+  const bareMs = medianOf("bare", "ms");
+  const bare = bareMs === null ? "" : `, bare tools ${(bareMs / 1_000).toFixed(1)} s`;
+  const label = `${name} (${(ours / 1_000).toFixed(1)} and ${(theirs / 1_000).toFixed(1)} s${stored}${bare})`;
   if (first.size === "small") return [atMost(label, ours - theirs, "ms slower", SLOWER_MAX_MS)];
   const isDistantRestore = first.place === "s3" && (first.job === "restore" || first.job === "replay");
   return [atMost(label, ours / theirs, "times", isDistantRestore ? 0.5 : 1)];

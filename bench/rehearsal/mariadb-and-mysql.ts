@@ -9,7 +9,7 @@ import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts
 import { makeDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommandOk, startProcess } from "../../src/platform/runtime/process.ts";
 import { queryAsRoot, waitForMysql } from "../../test/engines/targets/servers/mysql-server.ts";
-import { printLine } from "../backup-server.ts";
+import { printProgress } from "../../src/platform/runtime/print.ts";
 import { COMMAND_WITHIN_MS, type DefaultServer, type Subject } from "./subjects.ts";
 
 /** Of a row, with its entry in the secondary index. */
@@ -43,7 +43,7 @@ async function startServer(
   signal: AbortSignal,
 ): Promise<DefaultServer> {
   const { driver, series, server, initialise, client, numbers } = PRODUCTS[title];
-  const provisioning = { cacheDirectory: defaultCacheDirectory(), progress: printLine };
+  const provisioning = { cacheDirectory: defaultCacheDirectory(), progress: printProgress };
   const { programs, version } = await driver.provision(
     { version: series, orLater: false },
     signal,

@@ -7,7 +7,7 @@ import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts
 import { makeDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommand, runCommandOk, startProcess } from "../../src/platform/runtime/process.ts";
 import { until } from "../../test/support/until.ts";
-import { printLine } from "../backup-server.ts";
+import { printProgress } from "../../src/platform/runtime/print.ts";
 
 /** A new server with default settings. Disposing of it removes its data. */
 export interface DefaultServer extends AsyncDisposable {
@@ -41,7 +41,7 @@ const fillTable = (name: string, rows: number): string =>
    ALTER TABLE ${name} ADD PRIMARY KEY (id); CREATE INDEX ON ${name} (customer, created)`;
 
 async function startPostgresql(directory: string, signal: AbortSignal): Promise<DefaultServer> {
-  const provisioning = { cacheDirectory: defaultCacheDirectory(), progress: printLine };
+  const provisioning = { cacheDirectory: defaultCacheDirectory(), progress: printProgress };
   const { programs, version } = orThrow(await provisionPostgresql(null, signal, provisioning));
   const program = (name: string) => join(programs["postgres"] ?? "", "..", name);
   await using cleanup = new AsyncDisposableStack();

@@ -208,6 +208,8 @@ export interface BackupRecord {
   readonly failed?: string | null;
   /** Base backup: release 0.1.0 never backed up this workload, so restore tests and data reads are on by default. */
   readonly verifiesByDefault?: true;
+  /** Base backup of PostgreSQL or MariaDB: the release that took it, unless that was 0.1.0. */
+  readonly writtenBy?: string;
 }
 
 /** `BackupRecord.storedTables` if no archiver has been able to list them. */

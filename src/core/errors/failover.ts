@@ -87,7 +87,7 @@ export const FAILOVER_ERRORS = {
     remedy: "Keep enough WAL to cover the delay, on the primary (wal_keep_size) or in the WAL archive.",
   },
   DIRECTORY_NOT_WRITABLE: {
-    exitCodes: [],
+    exitCodes: [3],
     meaning:
       "The agent's or the database's directory cannot be written to, often because the file system was remounted read-only after a disk error.",
     remedy: "Look for disk errors in the kernel log, then mount the file system read-write.",

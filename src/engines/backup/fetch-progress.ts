@@ -3,6 +3,7 @@ import type { BackupRecord } from "../../core/backup.ts";
 import { formatDuration } from "../../core/text/quantities.ts";
 import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
+import { treeBytes } from "../../platform/runtime/files/tree-bytes.ts";
 import type { BackupContext } from "./contract.ts";
 import { REPORT_INTERVAL_MS } from "./transfer-progress.ts";
 
@@ -89,9 +90,11 @@ export function withFetchProgress<Task extends Pick<BackupContext, "repository" 
         repository.stream(snapshot, file, consumer, { ...options, progress: onBytes }),
       ),
     restoreDirectory: (snapshot, directory, limit, options) =>
-      watch(snapshot, (onBytes) =>
-        repository.restoreDirectory(snapshot, directory, limit, { ...options, progress: onBytes }),
-      ),
+      watch(snapshot, async (onBytes) => {
+        await repository.restoreDirectory(snapshot, directory, limit, { ...options, progress: onBytes });
+        // Sampling misses the last moment and the holes of sparse files, which is most of a small batch.
+        if (snapshot !== snapshots.at(-1)) onBytes(await treeBytes(directory));
+      }),
   };
   return { ...task, repository: watched };
 }

@@ -4,5 +4,3 @@ export const COMPRESSED_BACKUP_FILE = "copy.tar.zst";
 
 /** The directory of a batch's snapshot. */
 export const WAL_BATCH_DIR = "log";
-/** The `file` of a batch whose complete segments may be compressed. */
-export const COMPRESSED_WAL_FILES = `${WAL_BATCH_DIR}/*.zst`;

@@ -174,7 +174,7 @@ test("of overlapping batches, only those needed to span the range are kept", () 
   );
 });
 
-/** A quadratic algorithm would exceed this file's time limit. bench/backup.ts measures the actual time. */
+/** A quadratic algorithm would exceed this file's time limit. */
 test("a target is found among ten thousand base backups and a hundred thousand batches", () => {
   const records = Array.from({ length: 10_000 }, (_, copy) => [
     record("whole", copy * 100, copy * 100 + 10),
@@ -199,7 +199,7 @@ test("a record survives conversion to labels, and damaged labels or other format
   const { snapshot, ...groupRecords } = named;
   assert.equal(labelsToRecord(recordToLabels(groupRecords), "itself")?.snapshot, "itself", snapshot);
   const labels = recordToLabels(named);
-  const compressed = { ...named, file: "copy.xbstream.zst" };
+  const compressed = { ...named, file: "copy.xbstream.zst", writtenBy: "0.2.0" };
   assert.deepEqual([labels[0], recordToLabels(compressed)[0]], ["outlast-backup=1", "outlast-backup=2"]);
   assert.deepEqual(labelsToRecord(recordToLabels(compressed), "elsewhere"), compressed);
   assert.equal(labelsToRecord(["outlast-backup=3", ...labels.slice(1)], "s"), null);

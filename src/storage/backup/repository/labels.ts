@@ -1,12 +1,13 @@
 // Converts records to and from snapshot labels, so that listing a repository yields the catalogue without reading any
 // data. Pure.
 import type { BackupRecord } from "../../../core/backup.ts";
+import { PRECOMPRESSED_FILES } from "../../../engines/backup/precompression.ts";
 import { parseBranch, formatBranch } from "../../../engines/backup/timeline-branch.ts";
 
-/** The versions that this release reads (docs/reference/formats.md). */
+/** The versions that this release reads (docs/contributing/stored-formats.md). */
 const FORMATS = ["outlast-backup=1", "outlast-backup=2"] as const;
-/** Only records of these files have version 2, so that release 0.1.0 asks for an upgrade instead of taking their data for damaged. */
-const VERSION_2_FILES = ["log/*.zst", "copy.xbstream.zst"];
+/** Only records of these files have version 2, so that release 0.1.0 does not take their data for damaged. */
+const VERSION_2_FILES: readonly string[] = Object.values(PRECOMPRESSED_FILES);
 /** The label prefix of a data snapshot, followed by the ID of the record that the data belongs to. */
 export const DATA_LABEL_PREFIX = "data-of=";
 
@@ -34,7 +35,7 @@ const OMITTED_NUMBER_FIELDS = [
   "lastGeneratedWrite",
   "serverStartSecond",
 ] as const;
-const OMITTED_TEXT_FIELDS = ["systemTimeZone", "storedTables", "examinedTables"] as const;
+const OMITTED_TEXT_FIELDS = ["systemTimeZone", "storedTables", "examinedTables", "writtenBy"] as const;
 /** Not a comma, because commas separate labels. */
 const PART_SEPARATOR = "+";
 

@@ -226,7 +226,8 @@ const FILES_PER_TURN = 1_000;
 async function filesOf(directory: string, prefix = "", files: Record<string, string> = {}) {
   for (const [index, name] of (await listDirectory(directory)).entries()) {
     if (index % FILES_PER_TURN === 0) await setImmediate();
-    const stats = lstatSync(`${directory}/${name}`);
+    const stats = lstatSync(`${directory}/${name}`, { throwIfNoEntry: false });
+    if (stats === undefined) continue; // Its name is not UTF-8, so no database needs it.
     files[prefix + name] = stats.isDirectory() ? "folder" : `${stats.size} ${stats.mtimeMs}`;
     if (stats.isDirectory()) await filesOf(join(directory, name), `${prefix}${name}/`, files);
   }

@@ -240,6 +240,24 @@ test("a late spool fills the gap that another archiver has left", async () => {
   assert.ok(batches.some((commits) => commits.has(xid)));
 });
 
+test("WAL is stored as release 0.1.0 reads it while a base backup of that release remains", async () => {
+  await using archive = await rig.archive();
+  const { repository, signal, directory } = archive.task;
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  const { writtenBy: _, ...backup } = await archive.take(primary);
+  await repository.storeRecord({ ...backup, id: "earlier" }, signal);
+  async function nextBatch() {
+    await using archiver = await archive.follow(primary);
+    await recycleSegments(primary, 1);
+    const { file } = await archiver.archiveBatch();
+    return [file, (await readdir(join(directory, "batch", "log"))).some((name) => name.endsWith(".zst"))];
+  }
+  assert.deepEqual(await nextBatch(), [null, false]);
+  await repository.drop(["earlier"], false, signal);
+  assert.deepEqual(await nextBatch(), ["log/*.zst", true]);
+});
+
 test("a damaged spool fails a stop, and is kept until the server has sent its WAL again", async () => {
   await using archive = await rig.archive();
   const primary = await rig.primary();

@@ -48,7 +48,7 @@ async function setUp(segments: number, spoolParent?: string) {
   return {
     spool,
     wal,
-    stage: async () => await stageBatch(spool, (await contiguousRange(spool)) ?? assert.fail(), signal),
+    stage: async () => await stageBatch(spool, (await contiguousRange(spool)) ?? assert.fail(), true, signal),
     /** Stores the staged batch, and returns the digest of its fetched segments. */
     async roundTrip(staged: string, parent = root.path) {
       const log = {

@@ -2,11 +2,12 @@
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
+import { outlastVersion } from "../../../../platform/runtime/version.ts";
 import type { BaseBackupTask } from "../../../backup/contract.ts";
 import { listDependentColumns } from "../../generated-columns/dependent-columns.ts";
 import { unacceptedColumns } from "../../generated-columns/setting-free.ts";
 import { DUMP_FILE, type StoredMariadbBackup, storeDump } from "./dump.ts";
-import { PHYSICAL_BACKUP_FILE, storePhysicalBackup } from "./physical.ts";
+import { storePhysicalBackup } from "./physical.ts";
 import { checkPhysicalBackupAccess } from "./physical-access.ts";
 import { readServerSettings, STORED_SETTINGS_FILE } from "../server-settings.ts";
 import { openMariadbBackupSource, type MariadbBackupSource } from "../source.ts";
@@ -53,6 +54,7 @@ export async function takeMariadbBackup(task: BaseBackupTask): Promise<BackupRec
     config: config.snapshot,
     mark: source.dataCreatedSecond,
     systemTimeZone,
+    writtenBy: outlastVersion(),
     ...(generatedTable === undefined ? {} : { generatedTable }),
     ...(expendable.length === 0 ? {} : { expendable }),
   };
@@ -70,7 +72,7 @@ async function storeBackup(
   else
     try {
       task.progress("taking a physical backup with mariadb-backup");
-      return { ...(await storePhysicalBackup(source, access, task)), file: PHYSICAL_BACKUP_FILE };
+      return await storePhysicalBackup(source, access, task);
     } catch (cause) {
       if (!(cause instanceof OutlastError) || cause.failure.code !== "PROGRAM_FAILED") throw cause;
       task.progress(`taking a dump, because mariadb-backup failed: ${cause.failure.what}`);

@@ -10,7 +10,7 @@ import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreTask, BaseBackupTask } from "../../../backup/contract.ts";
 import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
 import { unpackArchive } from "../../../backup/unpack-archive.ts";
-import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/precompression.ts";
 import type { StoredMariadbBackup } from "./dump.ts";
 import { type IsolatedMariadbSpec, startIsolatedMariadb } from "../isolated-server.ts";
 import { observeBinlogPosition } from "../binlog/observer.ts";
@@ -18,12 +18,9 @@ import { type PhysicalBackupTools, providePhysicalBackupTools } from "./physical
 import { binlogFileNumber, encodeBinlogPosition } from "../binlog/position.ts";
 import type { MariadbBackupSource } from "../source.ts";
 
-/** Release 0.1.0 stored it without compression. */
 const PLAIN_FILE = "copy.xbstream";
-export const PHYSICAL_BACKUP_FILE = PLAIN_FILE + ZSTD_SUFFIX;
 export const isPhysicalBackup = ({ file }: BackupRecord): boolean =>
-  file === PLAIN_FILE || file === PHYSICAL_BACKUP_FILE;
-
+  file === PLAIN_FILE || file === PRECOMPRESSED_FILES.mariadb;
 const POSITION = /binlog position: filename '([^']+)', position '(\d+)'/;
 /** What mariadb-backup adds to the data. Its prefix changed in 11.1. */
 const METADATA = /^(?:xtrabackup_|mariadb_backup_|backup-my\.cnf$)/;
@@ -33,8 +30,10 @@ export async function storePhysicalBackup(
   source: MariadbBackupSource,
   tools: PhysicalBackupTools,
   task: BaseBackupTask,
-): Promise<StoredMariadbBackup> {
+): Promise<StoredMariadbBackup & { readonly file: string }> {
   const { repository, id, signal, progress } = task;
+  const isCompressed = mayPrecompress(task.records ?? (await repository.records(task.workload, signal)));
+  const file = isCompressed ? PRECOMPRESSED_FILES.mariadb : PLAIN_FILE;
   const startCheckpoint = await source.now();
   using observer = await observeBinlogPosition(source, [], signal);
   const argv = [
@@ -44,30 +43,32 @@ export async function storePhysicalBackup(
     "--stream=xbstream",
     `--target-dir=${source.temporaryDirectory}`,
   ];
-  const {
-    stderr,
-    bytes,
-    partSnapshots: [snapshot = ""],
-  } = await repository.storeArchive(
-    // The backup locks must not outlive this process.
-    { argv: withParentDeathSignal(argv, "KILL"), name: tools.mariadbBackup },
-    { id, file: PHYSICAL_BACKUP_FILE, format: "xbstream", member: null, partBytes: Infinity },
-    { signal, progress: transferProgressReporter(progress) },
-  );
+  // The backup locks must not outlive this process.
+  const producer = { argv: withParentDeathSignal(argv, "KILL"), name: tools.mariadbBackup };
+  const options = { signal, progress: transferProgressReporter(progress) };
+  const stored = isCompressed
+    ? await repository.storeArchive(
+        producer,
+        { id, file, format: "xbstream", member: null, partBytes: Infinity },
+        options,
+      )
+    : await repository.storeStream(producer, { id, file }, options);
+  const { stderr, bytes } = stored;
+  const snapshot = "snapshot" in stored ? stored.snapshot : (stored.partSnapshots[0] ?? "");
   const { observations, seenMs } = await observer.current();
   const time = (ms: number) => new Date(ms).toISOString();
-  if (source.binlog === null) return { ...startCheckpoint, since: time(seenMs), bytes, snapshot };
+  if (source.binlog === null) return { ...startCheckpoint, since: time(seenMs), bytes, snapshot, file };
   const [, name = "", offset] = POSITION.exec(stderr) ?? [];
-  const file = binlogFileNumber(name);
-  if (file === null) throw new RangeError(`mariadb-backup reported no binlog position: ${stderr}`);
-  const position = encodeBinlogPosition({ file, offset: Number(offset) });
+  const number = binlogFileNumber(name);
+  if (number === null) throw new RangeError(`mariadb-backup reported no binlog position: ${stderr}`);
+  const position = encodeBinlogPosition({ file: number, offset: Number(offset) });
   // The backup is consistent as of a point near its end.
   const atMs = Math.max(
     Date.parse(startCheckpoint.at),
     observations.findLast((each) => each.position <= position)?.afterMs ?? 0,
   );
   const sinceMs = Math.max(atMs, observations.find((each) => each.position >= position)?.seenMs ?? seenMs);
-  return { at: time(atMs), since: time(sinceMs), position, bytes, snapshot };
+  return { at: time(atMs), since: time(sinceMs), position, bytes, snapshot, file };
 }
 
 /** `spec.directory` must be empty. */

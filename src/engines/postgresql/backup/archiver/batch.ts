@@ -10,7 +10,7 @@ import { type BranchRecord, branchBatchesOf } from "./choose-branch.ts";
 import { walMarkStart, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
 import { contiguousRange, spooledWalMark, type WalSpool, stageBatch, walDirectory } from "./spool.ts";
-import { COMPRESSED_WAL_FILES } from "../stored-layout.ts";
+import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/precompression.ts";
 import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */
@@ -48,6 +48,7 @@ export function spoolArchiveOf(
   let [lastBatch] = branchBatches
     .filter(({ mark = null }) => mark !== null)
     .toSorted((a, b) => b.to - a.to || timestampToMicros(b.at) - timestampToMicros(a.at));
+  const mayCompress = mayPrecompress(clusterRecords);
   let isCompared = false;
   let intactTo = 0;
   let scannedTo: number | null = null;
@@ -138,7 +139,7 @@ export function spoolArchiveOf(
           : Math.max(confirmed?.atUs ?? 0, completeUntilUs(to)) || spool.openedUs;
       const batchSinceUs = Math.min(sinceUs, times.promotionUs, times.firstUs, atUs);
       const mark = await spooledWalMark(spool, { from: walMarkStart(branch, to, segmentBytes), to });
-      const staged = await stageBatch(spool, held, signal);
+      const staged = await stageBatch(spool, held, mayCompress, signal);
       const { snapshot } = await repository.storeDirectory(staged, { id }, signal);
       const record: BranchRecord = {
         kind: "log",
@@ -159,7 +160,7 @@ export function spoolArchiveOf(
         name: null,
         admin,
         of: null,
-        file: COMPRESSED_WAL_FILES,
+        file: mayCompress ? PRECOMPRESSED_FILES.wal : null,
         snapshot,
       };
       await repository.storeRecord(record, signal);

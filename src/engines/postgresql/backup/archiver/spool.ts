@@ -156,8 +156,28 @@ export async function contiguousRange(spool: WalSpool): Promise<WalRange | null>
   return { from, to };
 }
 
+/** A backlog must be archived even if its copies would take the server's share of the disk, so its files may be returned as they are. */
+async function compressedCopies(
+  { spoolDirectory, segmentBytes }: WalSpool,
+  files: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const present = new Set(await listDirectory(walDirectory(spoolDirectory)));
+  const hasCopy = (file: string) => present.has(basename(file) + ZSTD_SUFFIX);
+  const backlog = files.filter((file) => !hasCopy(file));
+  const hasRoom =
+    (await diskSpace(spoolDirectory)).freeBytes >= (files.length + backlog.length) * segmentBytes;
+  if (hasRoom) await compressSegments(backlog, signal);
+  return files.map((file) => (hasRoom || hasCopy(file) ? file + ZSTD_SUFFIX : file));
+}
+
 /** Returns a directory with a `contiguousRange`, which does not change while WAL keeps arriving. */
-export async function stageBatch(spool: WalSpool, range: WalRange, signal: AbortSignal): Promise<string> {
+export async function stageBatch(
+  spool: WalSpool,
+  range: WalRange,
+  mayCompress: boolean,
+  signal: AbortSignal,
+): Promise<string> {
   const { spoolDirectory, branch, segmentBytes } = spool;
   const directory = join(spoolDirectory, "batch", WAL_BATCH_DIR);
   await removeTree(directory);
@@ -169,14 +189,7 @@ export async function stageBatch(spool: WalSpool, range: WalRange, signal: Abort
   const complete = (await segmentsIn(spool))
     .filter((start) => start < completeTo)
     .map((start) => spoolSegmentFile(spool, start));
-  const present = new Set(await listDirectory(walDirectory(spoolDirectory)));
-  const plain = new Set(complete.filter((file) => !present.has(basename(file) + ZSTD_SUFFIX)));
-  // A backlog must be archived even if its copies would take the server's share of the disk. restic then compresses it.
-  if ((await diskSpace(spoolDirectory)).freeBytes >= (complete.length + plain.size) * segmentBytes) {
-    await compressSegments([...plain], signal);
-    plain.clear();
-  }
-  for (const file of complete.map((each) => (plain.has(each) ? each : each + ZSTD_SUFFIX)))
+  for (const file of mayCompress ? await compressedCopies(spool, complete, signal) : complete)
     await link(file, join(directory, basename(file)));
   if (range.to > completeTo) {
     // Left plain, it shares its beginning with the previous batch.

@@ -8,6 +8,7 @@ import { lsnToBytes } from "../../data/control-data.ts";
 import { provisionPostgresql } from "../../provision/provision.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import type { PipelineCommand } from "../../../../platform/runtime/pipeline/pipeline.ts";
+import { outlastVersion } from "../../../../platform/runtime/version.ts";
 import { branchAt, lastTimeline } from "../../../backup/timeline-branch.ts";
 import { microsToTimestamp } from "../../../backup/timestamp.ts";
 import { otherClusterWarning } from "../../../backup/coverage.ts";
@@ -184,6 +185,7 @@ async function runBaseBackup(task: PgBasebackupTask): Promise<BackupRecord> {
     since: microsToTimestamp(Math.max(atUs, sampleAfterEnd.notAfterUs)),
     branch,
     config: task.config,
+    writtenBy: outlastVersion(),
     mark: await serverWalMark(source, branch, end, signal),
     bytes: stored.bytes,
     tookMs: Math.round(clock.nowMs() - startMs),

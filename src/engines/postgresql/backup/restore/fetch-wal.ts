@@ -54,7 +54,7 @@ export async function fetchWalBatch(
     if (signal.aborted || cause instanceof OutlastError) throw cause;
     if (cause instanceof Error && "syscall" in cause)
       throw definiteError(
-        "NOT_ON_DISK",
+        "DIRECTORY_NOT_WRITABLE",
         3,
         `the fetched WAL cannot be written: ${cause.message}`,
         targetDirectory,

@@ -209,8 +209,7 @@ export function segmentNameOnBranch(
 
 async function openSegment(wal: WalDirectory, position: number): Promise<FileHandle | null> {
   const file = join(wal.directory, segmentNameOnBranch(wal, position));
-  // The receiver renames a partial segment when it is full, possibly between two attempts.
-  for (const path of [file, `${file}.partial`, file])
+  for (const path of [file, `${file}.partial`])
     try {
       return await open(path, "r");
     } catch (cause) {

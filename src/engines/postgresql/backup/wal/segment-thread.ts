@@ -28,16 +28,16 @@ function openFile(path: string, flags: string) {
   return { fd, [Symbol.dispose]: () => closeSync(fd) };
 }
 
-function* piecesOf(path: string): Generator<Buffer> {
+function* piecesOf(path: string, convert: (piece: Buffer) => Iterable<Uint8Array>): Generator<Uint8Array> {
   using input = openFile(path, "r");
   for (let bytes = readSync(input.fd, piece); bytes > 0; bytes = readSync(input.fd, piece))
-    yield piece.subarray(0, bytes);
+    yield* convert(piece.subarray(0, bytes));
 }
 
 function contentOf({ action, source }: SegmentRequest): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
   if (action === "decompress")
     return decompressPieces(createReadStream(source, { highWaterMark: PIECE_BYTES }));
-  return action === "copy" ? piecesOf(source) : piecesOf(source).flatMap(compressPiece);
+  return piecesOf(source, action === "copy" ? (bytes) => [bytes] : compressPiece);
 }
 
 handleThreadRequests(async (message) => {
