@@ -210,6 +210,8 @@ export interface BackupRecord {
   readonly verifiesByDefault?: true;
   /** Base backup of PostgreSQL or MariaDB: the release that took it, unless that was 0.1.0. */
   readonly writtenBy?: string;
+  /** Restore: the size of everything that it read, with the log. `bytes` is only the backup's. */
+  readonly restoredBytes?: number;
 }
 
 /** `BackupRecord.storedTables` if no archiver has been able to list them. */

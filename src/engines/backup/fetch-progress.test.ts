@@ -40,7 +40,7 @@ async function linesOf(fetched: readonly string[], isSizeKnown = true): Promise<
 
 test("a slow fetch shows its remaining time and its stalls, without the parts that an earlier attempt has fetched", async () => {
   assert.deepEqual(await linesOf(["quick", "stalling"]), [
-    "fetched 50 MB, 10.0 MB/s",
+    "fetched 50 of 180 MB, 10.0 MB/s, about 13 s left",
     "fetched 100 of 180 MB, 10.0 MB/s, about 8 s left",
     "fetched 120 of 180 MB, 8.0 MB/s, about 8 s left",
     "fetched 120 of 180 MB, and nothing in the last 8.01 s",

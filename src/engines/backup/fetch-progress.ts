@@ -16,6 +16,8 @@ interface FetchState {
   readonly idleMs: number;
 }
 
+const TOTAL_WAIT_MS = 2_000;
+
 const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(0);
 
 function describeFetch({ bytes, totalBytes, elapsedMs, idleMs }: FetchState): string {
@@ -54,6 +56,7 @@ export function withFetchProgress<Task extends Pick<BackupContext, "repository" 
       await clock.sleep(Math.max(0, reportedMs + REPORT_INTERVAL_MS - clock.nowMs()), ended);
       if (ended.aborted) return await asking;
       asking ??= askForTotal(since.snapshots, ended);
+      await Promise.race([asking, clock.sleep(TOTAL_WAIT_MS, ended)]);
       reportedMs = clock.nowMs();
       progress(
         describeFetch({

@@ -34,6 +34,7 @@ const OMITTED_NUMBER_FIELDS = [
   "lastTimeZoneStatement",
   "lastGeneratedWrite",
   "serverStartSecond",
+  "restoredBytes",
 ] as const;
 const OMITTED_TEXT_FIELDS = ["systemTimeZone", "storedTables", "examinedTables", "writtenBy"] as const;
 /** Not a comma, because commas separate labels. */

@@ -13,6 +13,8 @@ const FIXED_MS = 5_000;
 /** How much longer restoring a backup is assumed to take than creating it. */
 const SLOWDOWN_FACTOR = 1.2;
 
+const RESTORES_CONSIDERED = 3;
+
 /** The size of what a restore reads: the backup and the logs that it replays. */
 export const restoreBytes = ({ backup, logs }: RestoreChoice): number =>
   backup.bytes + (backup.brought ?? 0) + logs.reduce((sum, log) => sum + log.bytes, 0);
@@ -23,10 +25,21 @@ export function estimateRestore(records: readonly BackupRecord[], choice: Restor
   const restoreTests = records
     .filter(({ of, workload }) => of !== null && workload === backup.workload)
     .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
-  const [last] = restoreTests;
+  // The median, so that one restore from a stalled repository does not decide.
+  const typical = restoreTests
+    .slice(0, RESTORES_CONSIDERED)
+    .map(({ at, tookMs, bytes: backupBytes, restoredBytes = backupBytes }) => ({
+      at,
+      msPerByte: tookMs / restoredBytes,
+    }))
+    .toSorted((a, b) => a.msPerByte - b.msPerByte)
+    .at(Math.floor(Math.min(restoreTests.length, RESTORES_CONSIDERED) / 2));
+  if (typical !== undefined)
+    return {
+      ms: Math.max(FIXED_MS, typical.msPerByte * bytes),
+      by: `estimated from the restore at ${typical.at}`,
+    };
   const fullBackup = records.find(({ id }) => id === backup.on) ?? backup;
-  const msPerByte = last === undefined ? fullBackup.tookMs / fullBackup.bytes : last.tookMs / last.bytes;
-  return last === undefined
-    ? { ms: FIXED_MS + SLOWDOWN_FACTOR * msPerByte * bytes, by: "estimated from how long the backup took" }
-    : { ms: Math.max(FIXED_MS, msPerByte * bytes), by: `estimated from the last restore, at ${last.at}` };
+  const ms = FIXED_MS + (SLOWDOWN_FACTOR * fullBackup.tookMs * bytes) / fullBackup.bytes;
+  return { ms, by: "estimated from how long the backup took" };
 }

@@ -183,7 +183,10 @@ const STAGES = {
  * Step names are stored in the progress file of an interrupted restore, so an unclear one gets a label instead of a new
  * name.
  */
-const STEP_LABELS: Readonly<Record<string, string>> = { "the copy, put together": "pg_combinebackup" };
+const STEP_LABELS: Readonly<Record<string, string>> = {
+  "the copy, put together": "pg_combinebackup",
+  "the WAL of the backup": "the base backup",
+};
 
 const describeProgress = ({ inPlace, done }: RecordedProgress): string =>
   inPlace === null

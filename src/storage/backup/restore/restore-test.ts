@@ -17,6 +17,7 @@ import type {
   BackupContext,
 } from "../../../engines/backup/contract.ts";
 import { isDataProblem } from "../../../engines/backup/host-problems.ts";
+import { restoreBytes } from "./estimate.ts";
 import { withRestoreSteps } from "./progress.ts";
 import { requireRestoreTestSpace } from "./test-space.ts";
 import { failureRecord } from "../repository/verify.ts";
@@ -62,6 +63,7 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
     at,
     since: at,
     tookMs,
+    restoredBytes: restoreBytes(choice),
     rows: task.isRestoreTest === true ? (restored.counted?.rows ?? null) : null,
   };
   await task.onRestored?.(restored);
