@@ -2,7 +2,7 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { listDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
-import { runCommandOk } from "../../src/platform/runtime/process.ts";
+import { runCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
 import { timeBareTools } from "./bare-tools.ts";
 import type { DataSet } from "./data-sets.ts";
 import type { DistantS3 } from "./distant-s3.ts";
@@ -54,8 +54,9 @@ function repositoryOf({ source, s3 }: Bench, { place, tool }: Turn, suffix: stri
     : { name, directory: join(source.root, name), s3: null };
 }
 
+/** du fails, but prints the total, if a running archiver releases its lock meanwhile. */
 const megabytesIn = async ({ directory }: Repository): Promise<number> =>
-  Number.parseInt((await runCommandOk(["du", "--summarize", "--bytes", directory])).stdout, 10) / 1e6;
+  Number.parseInt((await runCommand(["du", "--summarize", "--bytes", directory])).stdout, 10) / 1e6;
 
 async function timed(
   { source }: Bench,
