@@ -29,8 +29,9 @@ export const BACKUP_RESTORE_SUMMARY: StrategySummary = {
   standby: "agent only; no data and no database process",
 };
 
-/** The slope fitted to restores of 0.1, 1 and 5 GB of PostgreSQL from a local repository (bench/results/backup.json). */
-const RESTORE_PER_GIGABYTE_MS = 3_500;
+/** The medians of the large restores, without their fixed cost, and of the replays in bench/results/backup-pgbackrest.json. */
+const RESTORE_PER_GIGABYTE_MS = 9_000;
+const REPLAY_PER_GIGABYTE_MS = 20_000;
 /**
  * Expected: the restore of a nearly empty database (bench/results/predictions.json). Worst: the longest downtime of a
  * small database (12.9 s; docs/explanation/benchmarks.md, "Backup and restore") minus the other terms.
@@ -55,7 +56,7 @@ export function estimateRestore(plan: Plan<BackupRestore>, options?: EstimateOpt
       (perGigabyteMs * (dataBytes ?? 0)) / GIGABYTE,
       `${sizeText} at ${formatDuration(perGigabyteMs)} per GB`,
     ),
-    ...(replaysLog ? replayTerms(plan, perGigabyteMs, predictionCase) : []),
+    ...(replaysLog ? replayTerms(plan, Math.max(perGigabyteMs, REPLAY_PER_GIGABYTE_MS), predictionCase) : []),
   ];
   return {
     site: primaryOf(plan).site,
@@ -72,13 +73,13 @@ export function estimateRestore(plan: Plan<BackupRestore>, options?: EstimateOpt
         ? ["the RTO omits the time to restore the data: set spec.workload.dataSize"]
         : []),
       ...(perGigabyteMs === RESTORE_PER_GIGABYTE_MS
-        ? ["the restore is as fast as PostgreSQL's from a local repository on two cores"]
+        ? ["the restore is as fast as PostgreSQL's on two cores, with typical data"]
         : ["the restore is limited by spec.backup.bandwidth, and the data does not compress"]),
       ...(!replaysLog
         ? []
         : plan.workload.changeBytesPerSecond === undefined
           ? ["the RTO omits the replay of the log since the last base backup: set spec.workload.changeRate"]
-          : ["the log is replayed as fast as a backup is restored, which has not been measured"]),
+          : ["the log is replayed as fast as PostgreSQL's after pgbench on two cores"]),
     ],
   };
 }
@@ -92,7 +93,7 @@ function replayTerms(
   if (backup === undefined || workload.changeBytesPerSecond === undefined) return [];
   const ageMs = timerWaitMs(longestCronIntervalMs(backup.schedule), predictionCase);
   const bytes = Math.round((workload.changeBytesPerSecond * ageMs) / 1_000);
-  const reason = `${formatDataSize(bytes)} of log since the last base backup, at the same rate`;
+  const reason = `${formatDataSize(bytes)} of log since the last base backup, at ${formatDuration(perGigabyteMs)} per GB`;
   return [term("replay", (perGigabyteMs * bytes) / GIGABYTE, reason)];
 }
 
