@@ -38,7 +38,12 @@ async function setUp(segments: number, spoolParent?: string) {
   const repository = openResticRepository({ storage: { kind: "folder", path }, passwordFile }, options);
   const spool = {
     spoolDirectory: join(spoolParent ?? root.path, "spool"),
-    ...{ cluster: "7", version: "15.1", admin: "postgres", openedUs: 0, comparedTo: 0, archivedTo: 0 },
+    cluster: "7",
+    version: "15.1",
+    admin: "postgres",
+    openedUs: 0,
+    comparedTo: 0,
+    archivedTo: 0,
     segmentBytes: SEGMENT,
     branch: [{ timeline: 1, from: 0, tag: "" }],
   };

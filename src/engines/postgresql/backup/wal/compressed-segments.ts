@@ -33,9 +33,9 @@ export const compressSegments = (files: readonly string[], signal: AbortSignal):
     const target = `${source}.new`;
     const removeUnfinished = () => rm(target, { force: true });
     await removeUnfinished();
-    await run({ action: "compress", source, target, owner: null })
-      .then(() => rename(target, source + ZSTD_SUFFIX))
-      .finally(removeUnfinished);
+    await using _unfinished = { [Symbol.asyncDispose]: removeUnfinished };
+    await run({ action: "compress", source, target, owner: null });
+    await rename(target, source + ZSTD_SUFFIX);
   });
 
 /** Moves the files of a batch into `directory`, decompressed, and gives them to that directory's owner. */
