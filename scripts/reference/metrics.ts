@@ -16,6 +16,7 @@ const EXPORTERS = {
     "Proof records",
     "`outlast status --listen` serves these for a plan or a rehearsal file with `spec.proof`.",
   ],
+  watch: ["Watcher", "`outlast watch --listen` serves these at `GET /metrics`."],
   balancer: ["Load balancer", "Each DNS server and gateway serves these at `GET /metrics` on port 7500."],
   tunnel: [
     "Tunnel",

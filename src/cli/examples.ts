@@ -14,6 +14,11 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "outlast rehearse shop.dump --name shop --records /mnt/records --check 'select count(*) > 100 from orders'",
     "outlast rehearse -f rehearsal.yaml --keep 30m",
   ],
+  watch: ["outlast watch postgres://app@db.example.com/shop --name shop --records /mnt/records"],
+  "watch clean": [
+    "outlast watch clean postgres://app@db.example.com/shop --name shop --records /mnt/records",
+  ],
+  notify: ["outlast notify -f notify.yaml"],
   report: [
     "outlast report --from 2026-01-01 --to 2026-03-31 -f rehearsal.yaml",
     "outlast report --from 2026-01-01 --to 2026-03-31 --records /mnt/records",

@@ -126,6 +126,17 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     group: "Monitor",
     load: () => import("./commands/monitor/status.ts"),
   },
+  watch: {
+    summary: "Record the real outages of any database, for months",
+    group: "Monitor",
+    linux: true,
+    load: () => import("./commands/monitor/watch.ts"),
+  },
+  notify: {
+    summary: "Send a test notification",
+    group: "Monitor",
+    load: () => import("./commands/monitor/notify.ts"),
+  },
   history: {
     summary: "Show past failovers and switchovers, with their data loss",
     group: "Monitor",

@@ -8,7 +8,7 @@ import type { ErrorCode } from "./errors/catalogue.ts";
 export const PROBLEM_SEVERITIES = ["failing", "unknown", "warning"] as const;
 export type ProblemSeverity = (typeof PROBLEM_SEVERITIES)[number];
 
-export type ProblemSubject = "workload" | "backups" | "balancer" | "tunnel" | "volume" | "proof";
+export type ProblemSubject = "workload" | "backups" | "balancer" | "tunnel" | "volume" | "proof" | "watch";
 
 export interface Problem {
   /** Stable, for programs and alert labels. */

@@ -9,9 +9,10 @@ export interface MetricDefinition {
    * The exporter: "agent" is GET /metrics on each site's agent, "workload" is `outlast status --listen`, "backup"
    * is `outlast backup status --listen`, "balancer" is GET /metrics on each DNS server and gateway, and "tunnel" is
    * GET /metrics on each member of the tunnel.
-   * "status" is both of the `--listen` exporters. "proof" is `outlast status --listen` for a file with `spec.proof`.
+   * "status" is both of the `--listen` exporters. "proof" is `outlast status --listen` for a file with `spec.proof`, and
+   * "watch" is `outlast watch --listen`.
    */
-  readonly exporter: "status" | "agent" | "workload" | "backup" | "balancer" | "tunnel" | "proof";
+  readonly exporter: "status" | "agent" | "workload" | "backup" | "balancer" | "tunnel" | "proof" | "watch";
 }
 
 const agent = (help: string, ...labels: string[]): MetricDefinition => ({ help, labels, exporter: "agent" });
@@ -38,9 +39,11 @@ const proof = (help: string): MetricDefinition => ({
   exporter: "proof",
 });
 
+const watch = (help: string): MetricDefinition => ({ help, labels: ["name"], exporter: "watch" });
+
 export const METRICS = {
   outlast_problem: {
-    help: "1 for each problem that the workload, its backups, the balancer, the tunnel, a volume or the proof records have now. The severity is failing, unknown or warning",
+    help: "1 for each problem that the workload, its backups, the balancer, the tunnel, a volume, the proof records or a watcher have now. The severity is failing, unknown or warning",
     labels: ["subject", "code", "severity", "place"],
     exporter: "status",
   },
@@ -50,6 +53,11 @@ export const METRICS = {
   outlast_proof_age_seconds: proof(
     "Seconds since this restore test, rehearsal or drill last passed; absent if it never has",
   ),
+  outlast_watch_available: watch("1 if the watcher's latest write succeeded; absent during a gap"),
+  outlast_watch_available_seconds_total: watch("Observed time in which writes succeeded"),
+  outlast_watch_unavailable_seconds_total: watch("Observed time in which writes failed"),
+  outlast_watch_incidents_total: watch("Incidents that the watcher has recorded"),
+  outlast_watch_lost_writes_total: watch("Acknowledged writes of the watcher that were lost"),
   outlast_able_to_commit: agent("1 if this site can commit writes"),
   outlast_member_up: agent("1 if this site's database answers its agent"),
   outlast_member_in_contact: agent(

@@ -15,13 +15,14 @@ export type RecordsLocation = Extract<RepositoryLocation, { readonly kind: "fold
 
 /** RFC 3339, UTC. */
 const time = z.iso.datetime();
-/** Both become part of a path. */
-const fileName = z.string().regex(/^[a-zA-Z0-9][\w.-]{0,199}$/);
+/** A name and an ID become part of a path. */
+export const RECORD_NAME = /^[a-zA-Z0-9][\w.-]{0,199}$/;
+const fileName = z.string().regex(RECORD_NAME);
 
 const testScope = {
   /** The name of the plan or of the rehearsal file. */
   name: fileName,
-  /** A drill's scenario, a restore test's workload or a failover's kind. Null for a rehearsal. */
+  /** A drill's scenario, a restore test's workload, a failover's kind or a watcher's host. Null for a rehearsal or a measurement. */
   subject: z.string().nullable(),
 };
 
@@ -90,8 +91,11 @@ export const proofRecordSchema = z.object({
   apiVersion: z.literal(API_VERSION),
   kind: z.literal("ProofRecord"),
   id: fileName,
-  /** "failover" is a real incident or a planned switchover, and not a test. */
-  type: z.enum([...TEST_KINDS, "failover"]),
+  /**
+   * A "measurement" is a test that cannot be scheduled. The last three are no tests: a real failover or a planned switchover, an outage that a
+   * watcher has measured, and a day of watching.
+   */
+  type: z.enum([...TEST_KINDS, "measurement", "failover", "incident", "watch"]),
   scope: z.object({
     ...testScope,
     /** "sample": the result is about the sample application, and shows nothing about the user's data. */
@@ -118,7 +122,7 @@ export const proofRecordSchema = z.object({
     .readonly(),
   result: z.object({
     /**
-     * Only a test can have "passed". "completed" is a failover that ended, whose objectives nothing has measured. "not-started" and
+     * Only a test can have "passed". "completed" passes no verdict, as for a failover or a measurement without objectives. "not-started" and
      * "interrupted" tested nothing.
      */
     outcome: z.enum(["passed", "failed", "inconclusive", "not-started", "interrupted", "completed"]),
@@ -139,6 +143,16 @@ export const proofRecordSchema = z.object({
   backups: z.array(rehearsedBackup).readonly().optional(),
   /** The ID of the drill, the rehearsal's report or the restored backup, or a failover's epoch. */
   evidence: z.string().nullable(),
+  /** Only a day of watching has it. The rest of the day is a gap. `isLast`: the watch was ended. */
+  observed: z
+    .object({
+      availableMs: z.number(),
+      unavailableMs: z.number(),
+      resolutionMs: z.number(),
+      outageSince: time.nullable(),
+      isLast: z.boolean(),
+    })
+    .optional(),
   /** Only a complete drill has them. */
   conditions: drillConditions.optional(),
   /** "pending": the test has begun, and its record will replace this one. "withdrawn": the run was no test. The outcome is "interrupted". */
@@ -209,9 +223,14 @@ export interface TestIdentity {
 export const testKey = ({ type, scope }: TestIdentity): string =>
   JSON.stringify([scope.name, type, scope.subject]);
 
+export const isTest = ({ type }: TestIdentity): boolean =>
+  type !== "failover" && type !== "incident" && type !== "watch";
+
 /** For example, "drill lose-site of shop". */
 export function describeTest({ type, scope: { name, subject } }: TestIdentity): string {
   if (type === "restore-test") return `restore test of ${subject ?? name}`;
+  if (type === "incident" || type === "watch")
+    return `${type === "watch" ? "watcher" : type} of ${name}${type === "watch" ? " on" : " seen from"} ${subject}`;
   return type === "failover"
     ? `${subject ?? type} of ${name}`
     : `${type}${subject === null ? "" : ` ${subject}`} of ${name}`;

@@ -29,6 +29,37 @@ export const PROOF_ERRORS = {
     remedy:
       "Run the test now. Check its timer with 'systemctl list-timers', or the log of 'outlast backup run'.",
   },
+  NOTIFY_FAILED: {
+    exitCodes: [1],
+    meaning:
+      "A notification or a heartbeat could not be delivered. A notification is tried again for a day, and no heartbeat is sent meanwhile.",
+    remedy:
+      "Correct the notify setting or its receiver, and try it with 'outlast notify', as the user that runs the service.",
+  },
+  TARGET_UNAVAILABLE: {
+    exitCodes: [1],
+    meaning:
+      "A watcher's writes fail, or take longer than its deadline. An incident is recorded once they have succeeded for 15 s.",
+    remedy: "Check the database, and the network between it and the watcher.",
+  },
+  WATCH_SILENT: {
+    exitCodes: [5],
+    meaning:
+      "A watcher has stored no record for 15 minutes. It has stopped, its host is down, or it cannot write to the records' location.",
+    remedy: "Check its host and its service. If it is no longer wanted, run 'outlast watch clean' there.",
+  },
+  WATCH_RUNNING: {
+    exitCodes: [4],
+    meaning: "Another process of this user watches under the same name.",
+    remedy: "Stop it first, or choose another name.",
+  },
+  WATCH_STATE_FAILED: {
+    exitCodes: [3],
+    meaning:
+      "The file in which a watcher keeps its acknowledged writes and its current outage cannot be read or written.",
+    remedy:
+      "Check the file and its disk, or set OUTLAST_STATE. Moving the file away forgets an outage that has not been recorded.",
+  },
   PROOF_OUTDATED: {
     exitCodes: [5],
     meaning:

@@ -71,3 +71,6 @@ export const roundTimesInText = (text: string): string =>
     const ms = Number.parseFloat(match);
     return ms < 1_000 ? formatDuration(ms) : formatTimeOffset(ms);
   });
+
+/** Rounds down, so that an outage never looks like 100 %. */
+export const formatAvailability = (share: number): string => `${Math.floor(share * 1e5) / 1e3} %`;

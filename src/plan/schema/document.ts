@@ -10,6 +10,7 @@ import { dnsServerKeys } from "./dns-server.ts";
 import { dnsZoneKeys, targetsSchema } from "./dns-zone.ts";
 import { eastWestSchema, endpointSchema } from "./east-west.ts";
 import { kubernetesSchema } from "./kubernetes.ts";
+import { commandSchema } from "./notify.ts";
 import { programSchema } from "./program.ts";
 import { ROUTING_OPTION_KEYS } from "./routing-policy.ts";
 import { duration, name, positiveDuration, text } from "./scalars.ts";
@@ -258,14 +259,10 @@ const drills = z.strictObject({
   failedClientTime: positiveDuration("30s"),
 });
 
-const ARGV = 'a list of arguments such as ["/usr/local/bin/notify", "--quiet"]';
 /** The value is not quoted, because such URLs often hold a token. */
 const HOOK_URL = 'expected an http or https URL such as "https://hooks.example.com/outlast"';
 const hook = z.strictObject({
-  command: z
-    .array(z.string(expected("an argument as a string")), expected(`${ARGV} (no shell is involved)`))
-    .min(1, { error: `expected ${ARGV}, got an empty list` })
-    .optional(),
+  command: commandSchema.optional(),
   url: z
     .string({ error: HOOK_URL })
     .regex(/^https?:\/\/\S+$/, { error: HOOK_URL, abort: true })

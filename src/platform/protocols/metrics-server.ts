@@ -13,7 +13,9 @@ import { http, https } from "./http/request.ts";
 import { isLoopbackAddress } from "./ip-address.ts";
 
 /** Produces the response to a GET request. */
-export type PageHandler = () => Promise<{ readonly headers: OutgoingHttpHeaders; readonly body: string }>;
+export type PageHandler = (
+  query: URLSearchParams,
+) => Promise<{ readonly headers: OutgoingHttpHeaders; readonly body: string }>;
 
 interface MetricsServerOptions {
   /** Served at `/`. */
@@ -76,7 +78,7 @@ export async function serveMetrics(
       response.writeHead(404).end("GET /metrics\n");
       return;
     }
-    route().then(
+    route(new URLSearchParams(url.split("?")[1])).then(
       ({ headers, body }) => response.writeHead(200, headers).end(body),
       (cause: unknown) => response.writeHead(500).end(`${String(cause)}\n`),
     );

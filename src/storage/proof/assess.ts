@@ -5,6 +5,7 @@ import {
   countsFor,
   describeTest,
   isDatedInFuture,
+  isTest,
   isUntested,
   type ProofRecord,
   type Proofs,
@@ -17,7 +18,8 @@ import { writeRemedy } from "./remedies.ts";
 import { describeDrillRetest, findSetbacks, RETEST, retestKey } from "./retests.ts";
 import { missingResultProblems, scheduleProblems } from "./schedule-problems.ts";
 import { activeSchedules } from "./schedules.ts";
-import type { ProofSubject } from "./subject.ts";
+import type { AssessedSubject } from "./subject.ts";
+import { watchProblems } from "./watch-problems.ts";
 import type { KnownProofs, UnsentRecord } from "./unsent.ts";
 
 /** The engine that the plan runs now. */
@@ -101,7 +103,7 @@ interface Expectation {
 function failureProblems(
   failures: readonly ProofRecord[],
   isRetired: boolean,
-  { sites }: ProofSubject,
+  { sites }: AssessedSubject,
 ): Problem[] {
   const retestOf = (failure: ProofRecord) =>
     failure.type === "drill"
@@ -120,6 +122,7 @@ function failureProblems(
 function doubtsAbout(latest: ProofRecord, expectation: Expectation): Problem[] {
   const doubt = expectation.isRequired ? unverified : warning;
   const retest = RETEST[latest.type];
+  if (latest.result.outcome === "completed") return [];
   if (latest.result.outcome !== "passed")
     return [
       doubt(
@@ -150,7 +153,7 @@ function integrityProblems(damaged: Proofs["damaged"], future: readonly string[]
   ];
 }
 
-const unsentProblem = ({ path, record }: UnsentRecord, { location }: ProofSubject): Problem => ({
+const unsentProblem = ({ path, record }: UnsentRecord, { location }: AssessedSubject): Problem => ({
   ...unverified(
     "RECORD_NOT_STORED",
     `the record of the attempt at ${record.start} is only on this host, in ${path}`,
@@ -161,13 +164,13 @@ const unsentProblem = ({ path, record }: UnsentRecord, { location }: ProofSubjec
 
 /** `proofs` has the documents of `subject.name`. A plan is also judged by the rehearsals of its name. */
 export function assessProofs(
-  subject: ProofSubject,
+  subject: AssessedSubject,
   { unsent = [], ...proofs }: KnownProofs,
   engine: CurrentEngine | null,
   nowMs: number,
 ): ProofStatus {
-  const isJudged = ({ type }: TestIdentity) =>
-    subject.type === "rehearsal" ? type === "rehearsal" : type !== "failover";
+  const isJudged = (test: TestIdentity) =>
+    subject.type === "rehearsal" ? test.type === "rehearsal" : isTest(test);
   const isOnlyEvidence = subject.isOnlyEvidence ?? subject.type === "rehearsal";
   const known = [...proofs.records, ...unsent.map(({ record }) => record)].sort(
     (a, b) => Date.parse(a.start) - Date.parse(b.start),
@@ -189,7 +192,13 @@ export function assessProofs(
       .filter(({ record }) => isJudged(record))
       .map((each) => unsentProblem(each, subject)),
     ...failoverProblems(subject, known),
-    ...missingResultProblems(known.filter(isJudged), nowMs, subject.configuration),
+    ...(subject.type === "rehearsal"
+      ? []
+      : watchProblems(
+          known.filter((each) => !isDatedInFuture(each, nowMs)),
+          nowMs,
+        )),
+    ...missingResultProblems(known.filter(isJudged), nowMs, subject.configuration ?? undefined),
     ...scheduleProblems(subject, { ...proofs, records, schedules }, nowMs),
   ];
   for (const attempts of series.values()) {
@@ -203,7 +212,7 @@ export function assessProofs(
       records.findLast((each) => isSameTest(each) && countsFor(expected, each)) === latest;
     const removedAt = schedule === undefined ? schedules.findLast(isSameTest)?.since : undefined;
     const configuration =
-      latest.type === subject.type ? subject.configuration : (schedule?.configuration ?? null);
+      (latest.type === subject.type ? subject.configuration : null) ?? schedule?.configuration ?? null;
     // Otherwise every scenario that was ever tried would have to be repeated after each change.
     const mustBeCurrent = isScheduled || records.findLast(({ type }) => type === latest.type) === latest;
     const failures = findSetbacks(attempts, configuration).flatMap(({ record, passedRetest }) =>
@@ -234,7 +243,11 @@ export function assessProofs(
       needsRetest,
     });
   }
-  if (tests.length === 0 && scheduled.length === 0)
+  if (
+    tests.length === 0 &&
+    scheduled.length === 0 &&
+    !(subject.configuration === null && known.some(({ type }) => type === "watch"))
+  )
     problems.push((isOnlyEvidence ? unverified : warning)("PROOF_MISSING", NO_TESTS, RETEST[subject.type]));
   return { tests, problems: worstFirst(problems) };
 }

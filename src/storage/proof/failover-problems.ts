@@ -3,14 +3,14 @@ import { describeTest, NO_LOSS_CHECK, type ProofRecord } from "../../core/api/pr
 import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
 import { formatPlural } from "../../core/text/quantities.ts";
 import { RETEST } from "./retests.ts";
-import type { ProofSubject } from "./subject.ts";
+import type { AssessedSubject } from "./subject.ts";
 
 const isCompletedSwitchover = (record: ProofRecord): boolean =>
   record.result.outcome === "completed" &&
   ["switchover", "failback"].includes(record.scope.subject ?? "") &&
   !hasUnknownLoss(record);
 
-function shortfallOf({ result }: ProofRecord, { hasZeroRpo }: ProofSubject): string | null {
+function shortfallOf({ result }: ProofRecord, { hasZeroRpo }: AssessedSubject): string | null {
   if (result.outcome === "failed") return "failed";
   return hasZeroRpo === true && result.lostWrites !== null && result.lostWrites > 0
     ? `lost ${formatPlural(result.lostWrites, "transaction")} that may have been acknowledged, although the plan has an RPO objective of 0s`
@@ -20,7 +20,7 @@ function shortfallOf({ result }: ProofRecord, { hasZeroRpo }: ProofSubject): str
 export const hasUnknownLoss = ({ result, checks }: ProofRecord): boolean =>
   result.lostWrites === null && checks.some(({ name, passed }) => name === NO_LOSS_CHECK && passed === false);
 
-function problemOf(record: ProofRecord, subject: ProofSubject): Problem | null {
+function problemOf(record: ProofRecord, subject: AssessedSubject): Problem | null {
   const shortfall = shortfallOf(record, subject);
   const remedy = `review the incident and remove its cause, then ${RETEST.failover}`;
   const isDecisive = subject.isOnlyEvidence === true;
@@ -42,7 +42,7 @@ function problemOf(record: ProofRecord, subject: ProofSubject): Problem | null {
  * `records` are ordered by their start. An incident cannot be repeated, so it stands until an operator has switched over. Beside the
  * status of the running sites, it is only a warning.
  */
-export function failoverProblems(subject: ProofSubject, records: readonly ProofRecord[]): Problem[] {
+export function failoverProblems(subject: AssessedSubject, records: readonly ProofRecord[]): Problem[] {
   if (subject.type === "rehearsal") return [];
   const failovers = records.filter(({ type }) => type === "failover");
   return failovers.slice(Math.max(0, failovers.findLastIndex(isCompletedSwitchover))).flatMap((record) => {

@@ -19,6 +19,9 @@ export const RETEST: Readonly<Record<ProofRecord["type"], string>> = {
     "check that the backup scheduler ('outlast backup run', or a pod's backup container) is running with this plan, and read its log",
   rehearsal: "run 'outlast rehearse -f FILE'",
   drill: "run the scenario with 'outlast drill run'",
+  measurement: "repeat the exercise with 'outlast measure', with the same --name and --records",
+  incident: "show the remedy's effect with 'outlast measure'",
+  watch: "start 'outlast watch'",
   failover: "complete a switchover ('outlast switchover' or 'kubectl outlast switchover')",
 };
 
@@ -53,7 +56,8 @@ const hasNoEasierOptions = (retest: DrillConditions, failed: DrillConditions): b
 
 /** Whether `pass` differs from a failed drill in a way that could explain its success. */
 export function isEasierDrill(pass: ProofRecord, failure: ProofRecord): boolean {
-  if (failure.type !== "drill" || failure.result.outcome !== "failed") return false;
+  if ((failure.type !== "drill" && failure.type !== "measurement") || failure.result.outcome !== "failed")
+    return false;
   const { conditions } = pass;
   const isComparable =
     (pass.scope.site === failure.scope.site || !isStillSite(failure.scope.site, conditions?.sites)) &&
@@ -72,6 +76,8 @@ export function isEasierDrill(pass: ProofRecord, failure: ProofRecord): boolean 
 }
 
 function makesUpFor(pass: ProofRecord, record: ProofRecord): boolean {
+  // Without objectives, a measurement makes up only for one that did not finish.
+  if (pass.result.outcome === "completed") return record.result.outcome !== "failed";
   const series = record.conditions?.series ?? null;
   // Nothing is corrected between the runs of a series.
   if (record.result.outcome === "failed" && series !== null && series === pass.conditions?.series)
@@ -92,8 +98,10 @@ export function findSetbacks(tests: readonly ProofRecord[], configuration: strin
   for (const record of tests.toReversed()) {
     const key = retestKey(record);
     const { runs = 0, passes = [] } = later.get(key) ?? {};
-    if (record.result.outcome === "passed") passes.push({ pass: record, runsAfter: runs });
-    else {
+    const { outcome } = record.result;
+    if (outcome === "passed" || (outcome === "completed" && record.type === "measurement"))
+      passes.push({ pass: record, runsAfter: runs });
+    else if (outcome !== "completed") {
       const retest = passes.findLast(
         ({ pass }) => (isCurrent(pass) || !isCurrent(record)) && makesUpFor(pass, record),
       );

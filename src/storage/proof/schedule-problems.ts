@@ -18,7 +18,7 @@ import { deadlineMsOf, nextDueMs } from "./calendar.ts";
 import { type ScheduleTerm, scheduleTerms } from "./due-periods.ts";
 import { RETEST, retestKey } from "./retests.ts";
 import { activeSchedules } from "./schedules.ts";
-import type { ProofSubject } from "./subject.ts";
+import type { AssessedSubject } from "./subject.ts";
 
 /** A CI service can start a scheduled job this much later. */
 const START_DELAY_MS = 3_600_000;
@@ -36,7 +36,7 @@ const attemptsFor = ({ schedule }: ScheduleTerm, attempts: readonly ProofRecord[
   attempts.filter((record) => countsFor(schedule, record));
 
 /** The first due time after the latest run. */
-function outstandingSinceMs(term: ScheduleTerm, attempts: readonly ProofRecord[]): number {
+export function outstandingSinceMs(term: ScheduleTerm, attempts: readonly ProofRecord[]): number {
   const { timing } = term.schedule;
   const { since } = term.entry;
   const run = attemptsFor(term, attempts).findLast(hasRun);
@@ -116,7 +116,7 @@ export const missingResultProblems = (
   });
 
 export function scheduleProblems(
-  subject: ProofSubject,
+  subject: AssessedSubject,
   { schedules, records }: Proofs,
   nowMs: number,
 ): Problem[] {

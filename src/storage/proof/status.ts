@@ -96,7 +96,11 @@ export const proofSamples = ({ tests, problems }: ProofStatus): MetricSample[] =
       data: scope.data,
     };
     return [
-      { name: "outlast_proof_passed", labels, value: outcome === "passed" && !needsRetest },
+      {
+        name: "outlast_proof_passed",
+        labels,
+        value: outcome === "completed" && !needsRetest ? null : outcome === "passed" && !needsRetest,
+      },
       { name: "outlast_proof_age_seconds", labels, value: passedAgeMs === null ? null : passedAgeMs / 1_000 },
     ];
   }),

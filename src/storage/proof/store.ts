@@ -34,25 +34,47 @@ const FILES_MAX = 200_000;
 export const READABLE = 0o644;
 const RECORD_FILE = /^[^./][^/]*\/[^./][^/]*\.json$/;
 
-interface RecordFiles {
-  /** `name` limits the listing to one plan or rehearsal. */
-  list(name: string | null): Promise<readonly { readonly file: string; readonly bytes: number }[]>;
+export interface ListedFile {
+  readonly file: string;
+  readonly bytes: number;
+  readonly modified: string;
+}
+
+export interface RecordFiles {
+  names(): Promise<readonly string[]>;
+  /** `name` limits the listing to one plan or rehearsal, and `from` to the files that sort after it. */
+  list(name: string | null, from: string): Promise<readonly ListedFile[]>;
   /** Throws if the location itself is missing. */
   has(file: string): Promise<boolean>;
   read(file: string): Promise<string>;
   write(file: string, text: string): Promise<void>;
 }
 
+async function namesIn(root: string, only: string | null): Promise<string[]> {
+  const names: string[] = [];
+  for (const name of await readdir(root))
+    if (
+      (only ?? name) === name &&
+      name !== "lost+found" &&
+      !name.startsWith(".") &&
+      (await stat(join(root, name))).isDirectory()
+    )
+      names.push(name);
+  return names;
+}
+
 /** The directory itself is never created: if it is missing, its file system may not be mounted. */
 const directoryFiles = (root: string): RecordFiles => ({
-  async list(only) {
-    const files = [];
-    for (const name of await readdir(root)) {
-      if ((only !== null && name !== only) || name === "lost+found" || name.startsWith(".")) continue;
-      if (!(await stat(join(root, name))).isDirectory()) continue;
-      for (const file of (await readdir(join(root, name))).map((each) => `${name}/${each}`))
-        if (RECORD_FILE.test(file)) files.push({ file, bytes: (await stat(join(root, file))).size });
-    }
+  names: () => namesIn(root, null),
+  async list(only, from) {
+    const files: ListedFile[] = [];
+    // A name that has recent files is known to exist.
+    for (const name of only !== null && from !== "" ? [only] : await namesIn(root, only))
+      for (const file of (await readdir(join(root, name))).map((each) => `${name}/${each}`)) {
+        if (file < from || !RECORD_FILE.test(file)) continue;
+        const { size, ctimeMs } = await stat(join(root, file));
+        files.push({ file, bytes: size, modified: String(ctimeMs) });
+      }
     return files;
   },
   has: (file) => stat(root).then(async () => (await fileSize(join(root, file))) !== null),
@@ -92,7 +114,8 @@ function oneAtATime(root: string, signal: AbortSignal): RecordFiles {
     return await result;
   }
   return {
-    list: (name) => guarded(() => files.list(name)),
+    names: () => guarded(() => files.names()),
+    list: (name, from) => guarded(() => files.list(name, from)),
     has: (file) => guarded(() => files.has(file)),
     read: (file) => guarded(() => files.read(file)),
     write: (file, text) => guarded(() => files.write(file, text)),
@@ -102,9 +125,14 @@ function oneAtATime(root: string, signal: AbortSignal): RecordFiles {
 async function bucketFiles(location: BucketLocation, signal: AbortSignal): Promise<RecordFiles> {
   const bucket = await openBucket(location, driverEnvironment().env);
   return {
-    list: async (name) =>
-      (await bucket.objects(name === null ? "" : `${name}/`, signal))
-        .map(({ key, bytes }) => ({ file: key.slice(bucket.prefix.length), bytes }))
+    names: async () => (await bucket.directories(signal)).filter((name) => !name.startsWith(".")),
+    list: async (name, from) =>
+      (await bucket.objects(name === null ? "" : `${name}/`, signal, from))
+        .map(({ key, bytes, lastModified: modified }) => ({
+          file: key.slice(bucket.prefix.length),
+          bytes,
+          modified,
+        }))
         .filter(({ file }) => RECORD_FILE.test(file)),
     has: async (file) => (await bucket.objects(file, signal)).some(({ key }) => key === bucket.prefix + file),
     read: (file) => bucket.readText(file, signal),
@@ -118,7 +146,7 @@ export const openRecordFiles = async (
 ): Promise<RecordFiles> =>
   location.kind === "folder" ? oneAtATime(location.path, signal) : await bucketFiles(location, signal);
 
-function reasonOf(cause: unknown, signal: AbortSignal): string {
+export function reasonOf(cause: unknown, signal: AbortSignal): string {
   if (signal.aborted) return "the location did not respond in time, or the command was interrupted";
   return cause instanceof OutlastError ? cause.failure.what : errorMessage(cause);
 }
@@ -137,18 +165,23 @@ const byTime =
   (a: T, b: T): number =>
     Date.parse(timeOf(a)) - Date.parse(timeOf(b)) || a.id.localeCompare(b.id);
 
-/** Reads everything, or what concerns the plan or rehearsal `name`. Throws RECORDS_UNREADABLE if the location cannot be listed. */
-export async function readProofs(
+/** Throws RECORDS_UNREADABLE if `reading` fails. */
+export const whileReading = <T>(
   location: RecordsLocation,
   signal: AbortSignal,
-  name: string | null = null,
-): Promise<Proofs> {
-  const refuse = (cause: unknown): never => {
+  reading: () => Promise<T>,
+): Promise<T> =>
+  reading().catch((cause: unknown) => {
     throw unreadableError(location, reasonOf(cause, signal));
-  };
-  const files = await openRecordFiles(location, signal).catch(refuse);
-  const listing = await files.list(name).catch(refuse);
-  if (listing.length > FILES_MAX) throw unreadableError(location, `there are more than ${FILES_MAX} files`);
+  });
+
+/** A file that cannot be read counts as damaged. */
+export async function readListedProofs(
+  files: RecordFiles,
+  listing: readonly ListedFile[],
+  signal: AbortSignal,
+): Promise<Proofs> {
+  if (listing.length > FILES_MAX) throw new RangeError(`there are more than ${FILES_MAX} files`);
   const records: ProofRecord[] = [];
   const schedules: ScheduleEntry[] = [];
   const damaged: DamagedRecord[] = [];
@@ -157,18 +190,31 @@ export async function readProofs(
       bytes > FILE_MAX_BYTES
         ? "it is too large"
         : await files.read(file).then(decodeProof, (cause: unknown) => reasonOf(cause, signal));
-    if (signal.aborted) refuse(signal.reason);
+    signal.throwIfAborted();
     if (typeof document === "string") damaged.push({ file, reason: document });
     else if (fileOf(document) !== file) damaged.push({ file, reason: `it is a copy of ${fileOf(document)}` });
     else if (document.kind === "ProofSchedule") schedules.push(document);
     else records.push(document);
   });
-  return {
-    records: withoutEndedPlaceholders(records).sort(byTime(({ start }) => start)),
-    schedules: schedules.sort(byTime(({ since }) => since)),
-    damaged: damaged.sort((a, b) => a.file.localeCompare(b.file)),
-  };
+  return { records, schedules, damaged };
 }
+
+export const orderedProofs = ({ records, schedules, damaged }: Proofs): Proofs => ({
+  records: withoutEndedPlaceholders(records).sort(byTime(({ start }) => start)),
+  schedules: schedules.toSorted(byTime(({ since }) => since)),
+  damaged: damaged.toSorted((a, b) => a.file.localeCompare(b.file)),
+});
+
+/** Reads everything, or what concerns the plan or rehearsal `name`. Throws RECORDS_UNREADABLE if the location cannot be listed. */
+export const readProofs = (
+  location: RecordsLocation,
+  signal: AbortSignal,
+  name: string | null = null,
+): Promise<Proofs> =>
+  whileReading(location, signal, async () => {
+    const files = await openRecordFiles(location, signal);
+    return orderedProofs(await readListedProofs(files, await files.list(name, ""), signal));
+  });
 
 /** Replaces a document with the same name and ID. Throws RECORD_NOT_STORED. */
 export async function writeProof(

@@ -34,6 +34,9 @@ export interface ProofSubject {
   readonly sites?: readonly string[];
 }
 
+/** An overview has no file, and so no configuration. */
+export type AssessedSubject = Omit<ProofSubject, "configuration"> & { readonly configuration: string | null };
+
 /** `name` is the plan's, and `subject` is the workload's name in the repository. */
 export function scheduledRestoreTest(
   name: string,

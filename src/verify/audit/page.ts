@@ -11,6 +11,7 @@ import { htmlFact, htmlSection, htmlTable, type Tone } from "../../core/text/htm
 import { BASE_STYLE } from "../../core/text/html-style.ts";
 import { formatCount, formatLongDuration, formatPlural } from "../../core/text/quantities.ts";
 import { describeDrillRetest } from "../../storage/proof/retests.ts";
+import { describeAvailability } from "./availability.ts";
 import { describeTotals } from "../rehearsal/inventory/compare.ts";
 import { ADDITIONS_TITLE, describeIdentity, describeLargestTables } from "../rehearsal/report/wording.ts";
 import {
@@ -83,6 +84,10 @@ const DEFINITIONS = [
   [
     "Drill",
     "A failure is caused on purpose while clients write, and their downtime and lost writes are measured.",
+  ],
+  [
+    "Measurement",
+    "Test clients write to your running system while you cause a failure, and their downtime and lost writes are measured.",
   ],
   [
     "RTO and RPO",
@@ -225,15 +230,33 @@ function failuresSection(report: AuditReport): Html {
 function incidentsSection(report: AuditReport): Html {
   const rows = report.incidents.map((file) => {
     const record = recordOf(report, file);
-    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalise(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.result.rtoMs === null ? minor("The clients' downtime was not measured.") : null}${provenance(record, file)}</td>`;
+    return html`<td>${time(report, record.start)}${outcomeLabel(record)}</td>${scopeCell(record)}<td class="prose"><div><b>${capitalise(describeTest(record))}</b></div>${reasons(record)}${measurements(record)}${record.type === "failover" ? minor("The clients' downtime was not measured.") : null}${(record.limitations ?? []).map(minor)}${provenance(record, file)}</td>`;
   });
   return htmlSection(
     "Real incidents",
-    "The failovers and planned switchovers that Outlast recorded. They do not count as tests. An outage without a failover is not recorded.",
+    "The failovers and planned switchovers that Outlast recorded, and the outages that a watcher measured. They do not count as tests. Without a watcher, an outage without a failover is not recorded.",
     rows.length === 0
       ? html`<p>None is recorded.</p>`
       : htmlTable("Real incidents", ["Began", "Evidence about", "What happened"], rows),
   );
+}
+
+function availabilitySection({ watches }: AuditReport): Html | null {
+  const limitOf = ({ name, unit, limit }: ProofRecord["objectives"][number]) =>
+    `${name} ${unit === "ms" ? formatLongDuration(Number(limit)) : formatPlural(Number(limit), "write")}`;
+  const rows = watches.map(
+    (watch) =>
+      html`<td>${capitalise(describeTest(watch))}</td><td class="prose">${describeAvailability(watch)}${minor(`Outages are measured to ${formatLongDuration(watch.resolutionMs)}.`)}</td><td>${watch.objectives.map(limitOf).join(", ") || "No objectives"}</td>`,
+  );
+  const note =
+    "The share of the observed time in which a write succeeded within its deadline. Time without an observation counts neither way.";
+  return rows.length === 0
+    ? null
+    : htmlSection(
+        "Observed availability",
+        note,
+        htmlTable("Observed availability", ["Watcher", "Availability", "Objectives of each incident"], rows),
+      );
 }
 
 const damagedSection = ({ damaged }: AuditReport): Html | null =>
@@ -278,6 +301,7 @@ ${facts(report)}</header>
 <main>
 ${damagedSection(report)}
 ${failuresSection(report)}
+${availabilitySection(report)}
 ${incidentsSection(report)}
 ${report.tests.map((test) => testSection(report, test))}
 </main>

@@ -5,6 +5,7 @@ import {
   describeTest,
   hasRun,
   isDatedInFuture,
+  isTest,
   isUntested,
   latestTimeOf,
   type ProofRecord,
@@ -24,6 +25,7 @@ import {
 import { fileOf } from "../../storage/proof/encoding.ts";
 import { findSetbacks, isEasierDrill } from "../../storage/proof/retests.ts";
 import type { KnownProofs } from "../../storage/proof/unsent.ts";
+import { type WatchedAvailability, watchedAvailability } from "./availability.ts";
 import type { ReportPeriod } from "./period.ts";
 
 /** "NAME/ID.json": a record's file in the location, and its key in `AuditReport.records`. */
@@ -66,6 +68,8 @@ export interface RunCounts {
   readonly passed: number;
   readonly failed: number;
   readonly inconclusive: number;
+  /** Measurements without objectives. */
+  readonly measured: number;
   /** Rehearsals whose host could not test the backup. */
   readonly untested: number;
   /** Other attempts that could not begin or were interrupted. */
@@ -88,8 +92,9 @@ export interface AuditReport {
   readonly tests: readonly AuditedTest[];
   /** Every listed attempt that did not pass, and earlier ones that no retest had passed when the period began. */
   readonly failures: readonly AuditedFailure[];
-  /** Real failovers and switchovers. */
+  /** Real failovers and switchovers, and the outages that watchers have measured. */
   readonly incidents: readonly RecordFile[];
+  readonly watches: readonly WatchedAvailability[];
   /** Those of the whole location, because the date of a damaged file is unknown. */
   readonly damaged: readonly DamagedRecord[];
   readonly records: Readonly<Record<RecordFile, ProofRecord>>;
@@ -174,8 +179,10 @@ function countRuns(attempts: readonly ProofRecord[], data: ProofRecord["scope"][
     passed: count("passed"),
     failed: count("failed"),
     inconclusive: count("inconclusive"),
+    measured: count("completed"),
     untested: records.filter(isUntested).length,
-    unfinished: records.filter((record) => !hasRun(record) && !isUntested(record)).length,
+    unfinished:
+      records.filter((record) => !hasRun(record) && !isUntested(record)).length - count("completed"),
   };
 }
 
@@ -219,9 +226,11 @@ export function buildAuditReport(
       })),
   ];
   const isInPeriod = (record: ProofRecord) => fromMs <= startMs(record) && startMs(record) < toMs;
-  const tests = past.filter(({ type }) => type !== "failover");
+  const tests = past.filter(isTest);
   const attempts = tests.filter(isInPeriod);
-  const incidents = past.filter((record) => record.type === "failover" && isInPeriod(record));
+  const incidents = past.filter(
+    (record) => ["failover", "incident"].includes(record.type) && isInPeriod(record),
+  );
   const terms = scheduleTerms(proofs.schedules);
   const { periods, isTruncated } = periodsDue({ ...proofs, records: past }, terms, period, nowMs);
   const listed = new Set([...attempts, ...periods.flatMap(({ records }) => records)]);
@@ -258,6 +267,7 @@ export function buildAuditReport(
       isClearedByOperator: passedRetest !== null && isEasierDrill(passedRetest, record),
     })),
     incidents: incidents.map(fileOf),
+    watches: watchedAvailability(past, fromMs, Math.min(toMs, nowMs)),
     damaged,
     records: Object.fromEntries(cited.map((record) => [fileOf(record), withoutPasswords(record)])),
   };

@@ -1,4 +1,6 @@
 // Summarises an audit report for a terminal. Pure.
+import { describeTest } from "../../core/api/proof-record.ts";
+import { describeAvailability } from "./availability.ts";
 import type { AuditReport } from "./report.ts";
 import { describeDue, describeFailures, describeIncidents, describeRuns, findings } from "./wording.ts";
 
@@ -13,6 +15,9 @@ export function auditText(report: AuditReport): string {
       `Runs that did not pass            ${describeFailures(report)}`,
       `Real incidents                    ${describeIncidents(report)}`,
     ],
+    report.watches.map(
+      (watch) => `Availability, by the ${describeTest(watch)}: ${describeAvailability(watch)}`,
+    ),
     findings(report).map(({ text }) => text),
     damaged.map(({ file, reason }) => `${file}: ${reason}`),
   ];

@@ -58,11 +58,19 @@ const listCounts = (counts: readonly (readonly [number, string])[]): string =>
 export const totalOf = (counts: RunCounts | AuditReport["summary"]["due"]): number =>
   Object.values(counts).reduce((sum: number, count: number) => sum + count, 0);
 
-export const describeRuns = ({ passed, failed, inconclusive, untested, unfinished }: RunCounts): string =>
+export const describeRuns = ({
+  passed,
+  failed,
+  inconclusive,
+  measured,
+  untested,
+  unfinished,
+}: RunCounts): string =>
   listCounts([
     [passed, "passed"],
     [failed, "failed"],
     [inconclusive, "inconclusive"],
+    [measured, "measured without objectives"],
     [untested, "could not be tested"],
     [unfinished, "did not finish"],
   ]);
@@ -78,9 +86,12 @@ export const describeDue = (due: AuditReport["summary"]["due"]): string =>
 
 export const describeIncidents = (report: AuditReport): string =>
   listCounts(
-    [...Map.groupBy(report.incidents, (file) => recordOf(report, file).scope.subject ?? "failover")].map(
-      ([kind, { length }]) => [length, length === 1 ? kind : `${kind.replace(/y$/, "ie")}s`],
-    ),
+    [
+      ...Map.groupBy(report.incidents, (file) => {
+        const { type, scope } = recordOf(report, file);
+        return type === "incident" ? "outage" : (scope.subject ?? "failover");
+      }),
+    ].map(([kind, { length }]) => [length, length === 1 ? kind : `${kind.replace(/y$/, "ie")}s`]),
   );
 
 function listNames(repeated: readonly string[]): string {
@@ -124,6 +135,10 @@ export function findings(report: AuditReport): Finding[] {
     .map((file) => recordOf(report, file))
     .filter(({ result }) => result.outcome !== "completed")
     .map((record) => `${describeTest(record)} on ${record.start.slice(0, 10)}`);
+  const missed = report.incidents
+    .map((file) => recordOf(report, file))
+    .filter(({ type, objectives }) => type === "incident" && objectives.some(({ met }) => met === false))
+    .map((record) => `${describeTest(record)} on ${record.start.slice(0, 10)}`);
   const candidates: readonly (readonly [applies: boolean, isSerious: boolean, text: string])[] = [
     [
       damaged.length > 0,
@@ -135,6 +150,7 @@ export function findings(report: AuditReport): Finding[] {
       true,
       "This report is incomplete: a schedule has too many due dates, and its later ones are missing.",
     ],
+    [missed.length > 0, true, `These real incidents missed an objective: ${listNames(missed)}.`],
     [tests.length === 0, true, "No test was scheduled or recorded in this period."],
     [notRun.length > 0, true, `${formatPlural(notRun.length, "test")} did not run: ${listNames(notRun)}.`],
     [unresolved.length > 0, true, `No retest has passed after the ${listNames(unresolved)}.`],

@@ -95,23 +95,10 @@ function enginesOf(plan: DrillRequest["plan"], { status }: DrillResult): ProofRe
   return version === null ? [] : [{ source: plan.name, engine, version }];
 }
 
-/** The record of a complete drill. Pure. */
-export function drillProof(
-  request: DrillRequest,
-  configuration: string,
-  result: DrillResult,
-  end: string | null,
-): ProofRecord {
-  const { metadata, spec, status } = result;
-  return proofRecord({
-    type: "drill",
-    scope: scopeOf(request, spec),
-    start: metadata.start,
-    end,
-    versions: {
-      engines: enginesOf(request.plan, result),
-      configuration,
-    },
+/** What the records of a drill and of a measurement share. Pure. */
+export function measuredFacts(result: DrillResult) {
+  const { metadata, status } = result;
+  return {
     objectives: status.objectives.map(({ asked: limit, ...objective }) => ({ ...objective, limit })),
     result: {
       outcome: outcomeOf(result),
@@ -133,8 +120,29 @@ export function drillProof(
         passed: passedAfterMs !== null,
       })),
     ],
-    ...(spec.userData?.limitations === undefined ? {} : { limitations: spec.userData.limitations }),
     evidence: metadata.id,
+  } satisfies Partial<ProofFacts>;
+}
+
+/** The record of a complete drill. Pure. */
+export function drillProof(
+  request: DrillRequest,
+  configuration: string,
+  result: DrillResult,
+  end: string | null,
+): ProofRecord {
+  const { metadata, spec } = result;
+  return proofRecord({
+    type: "drill",
+    scope: scopeOf(request, spec),
+    start: metadata.start,
+    end,
+    versions: {
+      engines: enginesOf(request.plan, result),
+      configuration,
+    },
+    ...measuredFacts(result),
+    ...(spec.userData?.limitations === undefined ? {} : { limitations: spec.userData.limitations }),
     conditions: conditionsOf(request, result),
   });
 }

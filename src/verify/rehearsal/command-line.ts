@@ -1,14 +1,10 @@
 // Adds the name, the checks and the records of the command line to the rehearsal of one backup, which has no file.
-import { resolve } from "node:path";
-import {
-  formatRepositoryLocation,
-  parseRepositoryLocation,
-  parseValidationQuery,
-} from "../../core/backup.ts";
+import { formatRepositoryLocation, parseValidationQuery } from "../../core/backup.ts";
 import { usageError } from "../../core/outcome.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { name as nameSchema } from "../../plan/schema/scalars.ts";
 import { withoutTimes } from "../../storage/backup/dumps/names.ts";
+import { parseRecordsLocation } from "../../storage/proof/location.ts";
 import { digestOf } from "../../storage/proof/encoding.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import type { CheckSpec, RehearsalSpec } from "./spec.ts";
@@ -71,20 +67,10 @@ export function commandLineProofSubject(
       "--records",
       "add --name, as in --name shop",
     );
-  const parsed = parseRepositoryLocation(
-    records,
-    credentialsFile === undefined ? null : resolve(credentialsFile),
-  );
-  if (parsed?.kind !== "folder" && parsed?.kind !== "s3")
-    throw usageError(
-      "records are kept in a directory or on S3",
-      "--records",
-      "give /DIRECTORY or s3:https://HOST/BUCKET/PREFIX",
-    );
   const from = sources.map(({ repository }) => withoutTimes(formatRepositoryLocation(repository.storage)));
   return {
     name,
-    location: parsed.kind === "folder" ? { ...parsed, path: resolve(parsed.path) } : parsed,
+    location: parseRecordsLocation(records, credentialsFile),
     type: "rehearsal",
     configuration: digestOf([
       from.map((each) => maskPasswords(each)),

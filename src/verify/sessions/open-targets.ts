@@ -10,7 +10,7 @@ import type { Site } from "../sites/external/active-active/site.ts";
 import { parseApplication } from "../../plan/application/parse.ts";
 import { readConnectionString } from "../../engines/shared/read-connection-string.ts";
 
-async function openTarget(
+export async function openTarget(
   text: string,
   run: string,
   application: HttpApplication | null,

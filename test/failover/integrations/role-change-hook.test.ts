@@ -8,10 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { after, describe, test } from "node:test";
-import { commandHook } from "../../../src/failover/agent/hooks/command-hook.ts";
+import { hookRunner } from "../../../src/failover/agent/hooks/hook-runner.ts";
 import { startHookQueue, QUEUED_HOOKS_MAX } from "../../../src/failover/agent/hooks/role-change-hook.ts";
 import { type RoleChange, INITIAL_ROLE, trackRole } from "../../../src/failover/agent/hooks/role-change.ts";
-import { webhook } from "../../../src/failover/agent/hooks/webhook.ts";
 import { newProblemBoard } from "../../../src/failover/agent/readiness/problem-board.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
@@ -99,7 +98,11 @@ describe("a command", async () => {
   const directory = await mkdtemp(join(tmpdir(), "outlast-hook-"));
   after(() => removeTree(directory));
   const script = (text: string, name: string, timeoutMs = 20_000, log = recordingLog()) =>
-    commandHook({ kind: "command", command: ["sh", "-c", text, join(directory, name)], timeoutMs }, log);
+    hookRunner(
+      { kind: "command", command: ["sh", "-c", text, join(directory, name)], timeoutMs },
+      clock,
+      log,
+    );
   const read = (name: string) => readFile(join(directory, name), "utf8").catch(() => "");
   /** A killed process that nobody has reaped yet counts as gone. */
   const untilGone = (pid: string) =>
@@ -135,7 +138,7 @@ describe("a command", async () => {
 
   test("a missing program is a failure", async () => {
     const command = [join(directory, "missing")];
-    const run = commandHook({ kind: "command", command, timeoutMs: 1_000 }, recordingLog());
+    const run = hookRunner({ kind: "command", command, timeoutMs: 1_000 }, clock, recordingLog());
     assert.match((await run(CHANGE, never)) ?? "", /missing could not be started/);
   });
 
@@ -171,7 +174,11 @@ describe("a webhook", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
     const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
     const url = `http://user:secret@${host}/secret?key=secret`;
-    const run = webhook({ kind: "url", url, timeoutMs }, { ...clock, sleep: async () => undefined });
+    const run = hookRunner(
+      { kind: "url", url, timeoutMs },
+      { ...clock, sleep: async () => undefined },
+      recordingLog(),
+    );
     const failure = await run(CHANGE, never);
     server.close().closeAllConnections();
     return { received, failure: failure?.replace(host, "HOST") ?? null };

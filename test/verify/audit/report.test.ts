@@ -39,8 +39,8 @@ test("a year lists every due test, the failure with its retest, the skipped mont
     [["2025-03-01", "2025-03-03"]],
   );
   assert.deepEqual(report.summary.runs, {
-    user: { passed: 11, failed: 1, inconclusive: 0, untested: 0, unfinished: 0 },
-    sample: { passed: 4, failed: 0, inconclusive: 0, untested: 0, unfinished: 0 },
+    user: { measured: 0, passed: 11, failed: 1, inconclusive: 0, untested: 0, unfinished: 0 },
+    sample: { measured: 0, passed: 4, failed: 0, inconclusive: 0, untested: 0, unfinished: 0 },
   });
   const page = auditPage(report);
   assert.match(page, /1 test did not run: rehearsal of shop, due 2025-07-01/);

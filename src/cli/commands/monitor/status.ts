@@ -1,6 +1,6 @@
 // `outlast status`: combines all agents' reports into the workload's status (docs/how-to/monitoring.md). The exit code
 // is 0 if it is healthy, 1 if not, and 5 if that is unknown.
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { usageError } from "../../../core/outcome.ts";
 import { hasWorkload, type Plan, type RoutingPlan } from "../../../core/plan/plan.ts";
 import {
@@ -49,6 +49,7 @@ import {
   allowAnonymousOption,
   certificatesOption,
   exporterSiteOption,
+  givenOptions,
   outputOption,
   planOption,
   searchTimeoutOption,
@@ -58,6 +59,9 @@ import { aggregateStatus } from "../../../strategies/status.ts";
 import { planProofSubject } from "../../../plan/analysis/proof.ts";
 import { type ProofReading, pollProofs, proofStatusOf, readProofsOf } from "../../../storage/proof/status.ts";
 import { describesOnlyTests, isRegularFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
+import { notifyOption } from "../../options/notify.ts";
+import { recordsCredentialsOption } from "../../options/records.ts";
+import type { RecordsStatusOptions } from "./records-status.ts";
 import { showTestStatus } from "./test-status.ts";
 import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
 
@@ -127,6 +131,32 @@ function planProofStatus({ workload }: Plan, { sites }: WorkloadStatus, reading:
   const running = sites.flatMap(({ version }) => version ?? []);
   const versions = workload.version === null ? running : [...running, workload.version];
   return reading && proofStatusOf(reading, { engine: workload.engine, versions }, clock);
+}
+
+const FILE_OPTIONS = ["file", "timeout", "evidence", "site", "testsOnly", "searchTimeout"];
+/** With --listen alone. */
+const DEFAULT_LISTEN = "127.0.0.1:7440";
+
+async function showEither(
+  options: Partial<RecordsStatusOptions> & Omit<Options, "file"> & { readonly file?: string },
+  command: Command,
+): Promise<void> {
+  const { file, records } = options;
+  const given = givenOptions(command);
+  if (
+    records === undefined &&
+    file !== undefined &&
+    !given.includes("notify") &&
+    !given.includes("credentialsFile")
+  )
+    return await show({ ...options, file });
+  if (records === undefined || given.some((name) => FILE_OPTIONS.includes(name)))
+    throw usageError(
+      "give either a file with -f, or a location with --records",
+      "outlast status",
+      "--notify and --credentials-file apply only to --records, and the options about sites only to -f",
+    );
+  await (await import("./records-status.ts")).showRecordsStatus({ ...options, records }, interruptSignal());
 }
 
 async function show(options: Options): Promise<void> {
@@ -223,7 +253,13 @@ async function show(options: Options): Promise<void> {
 export function build(): Command {
   return new Command("status")
     .description("Show a workload's health: roles, replication lag, failover readiness and backups")
-    .addOption(planOption("plan file with site addresses, or a rehearsal file"))
+    .addOption(planOption("plan file with site addresses, or a rehearsal file").makeOptionMandatory(false))
+    .option(
+      "--records <location>",
+      "instead of a file: show every name in this directory or S3 prefix of proof records",
+    )
+    .addOption(recordsCredentialsOption())
+    .addOption(notifyOption())
     .addOption(outputOption(["text", "json", "yaml"]))
     .addOption(certificatesOption())
     .option("-w, --watch", "poll every second and print changes")
@@ -235,10 +271,15 @@ export function build(): Command {
       "--evidence <directory>",
       "evidence directory, for the last drill (default: $OUTLAST_EVIDENCE or ./evidence)",
     )
-    .option("--listen <address:port>", "serve a live status page at / and Prometheus metrics at /metrics")
+    .addOption(
+      new Option(
+        "--listen [address:port]",
+        "serve a live status page at / and Prometheus metrics at /metrics",
+      ).preset(DEFAULT_LISTEN),
+    )
     .addOption(exporterSiteOption())
     .addOption(allowAnonymousOption())
     .option("--tests-only", "show only the proof records of spec.proof, and query no site")
     .addOption(searchTimeoutOption())
-    .action(show);
+    .action(showEither);
 }

@@ -35,12 +35,21 @@ import {
   seedOption,
   verboseOption,
 } from "../../options/shared.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { parseRecordsLocation } from "../../../storage/proof/location.ts";
+import { STORE_TIMEOUT_MS } from "../../../storage/proof/record.ts";
+import { deliverRecords } from "../../../storage/proof/unsent.ts";
+import { measurementProof } from "../../../verify/proof/measurement.ts";
+import { recordsOptions } from "../../options/records.ts";
 import { prompt } from "../../confirm.ts";
 import { printDrills } from "../../print-drills.ts";
 
 interface OutputOptions {
   readonly evidence?: string;
   readonly output: DrillOutput;
+  readonly name?: string;
+  readonly records?: string;
+  readonly credentialsFile?: string;
 }
 
 /** Without objectives, a measurement succeeds if all figures are known. */
@@ -52,9 +61,25 @@ const exitCodeWithoutObjectives = ({ status }: DrillResult): number =>
     ? 0
     : 5;
 
-function printResult(result: DrillResult, options: OutputOptions): void {
-  printDrills([result], options);
-  if (result.status.objectives.length === 0) process.exitCode = exitCodeWithoutObjectives(result);
+/** Checks the options at once. The returned function prints a result, and stores its record if they ask for one. */
+function resultReporter(options: OutputOptions): (result: DrillResult, end: string | null) => Promise<void> {
+  const { name, records, credentialsFile } = options;
+  if ((name === undefined) !== (records === undefined))
+    throw usageError(
+      "a proof record needs a name and a location",
+      "--name, --records",
+      "give both, as in --name shop --records /mnt/records",
+    );
+  const subject =
+    name === undefined ? null : { name, location: parseRecordsLocation(records ?? "", credentialsFile) };
+  return async (result, end) => {
+    printDrills([result], options);
+    if (result.status.objectives.length === 0) process.exitCode = exitCodeWithoutObjectives(result);
+    if (subject !== null)
+      await withTimeout(STORE_TIMEOUT_MS, null, (signal) =>
+        deliverRecords(subject, [measurementProof(subject.name, result, end)], signal),
+      );
+  };
 }
 
 const TOKEN_VARIABLE = "OUTLAST_MEASURE_TOKEN";
@@ -78,12 +103,13 @@ async function measure(
 ): Promise<void> {
   requireUrlOrSites(url, options.site.length, "outlast measure");
   rejectConflictingOptions(givenOptions(command));
+  const report = resultReporter(options);
   const token = options.join === undefined ? {} : { token: await readToken(options.token) };
   const result = await (url === undefined
     ? runSitesMeasurement(options)
     : runMeasurement(url, { ...options, ...token }));
   if (result === null) return;
-  printResult(result, options);
+  await report(result, clock.wall());
   // Convergence is always an objective of several sites, but does not cover the other figures.
   if (options.objective === undefined && process.exitCode === 0)
     process.exitCode = exitCodeWithoutObjectives(result);
@@ -156,8 +182,11 @@ const application = () =>
     "for an http:// target: YAML file that describes how to write and list ids",
   );
 
+const recorded = (name: string): Command =>
+  recordsOptions("the exercise").reduce((command, option) => command.addOption(option), new Command(name));
+
 export function build(): Command {
-  return new Command("measure")
+  return recorded("measure")
     .enablePositionalOptions()
     .description(
       "Measure the downtime (RTO) and data loss (RPO) of any database during a failure that you cause",
@@ -263,7 +292,7 @@ export function build(): Command {
         .action(mark),
     )
     .addCommand(
-      new Command("finish")
+      recorded("finish")
         .description("Finish a measurement that was killed: read back its writes and check them")
         .argument("<id>", "measurement id, as 'outlast drill list' prints it")
         .option(
@@ -278,8 +307,9 @@ export function build(): Command {
         )
         .addOption(evidenceOption())
         .addOption(outputOption(DRILL_OUTPUTS))
-        .action(async (id: string, options: FinishMeasurementOptions & OutputOptions) =>
-          printResult(await finishMeasurement(id, options), options),
+        .action(
+          async (id: string, options: FinishMeasurementOptions & OutputOptions) =>
+            await resultReporter(options)(await finishMeasurement(id, options), null),
         ),
     )
     .addCommand(

@@ -1,13 +1,14 @@
 // `outlast report`: writes the page and the JSON that list the recovery tests and incidents of a period; docs/how-to/schedule.md#report-for-an-audit.
 import { join } from "node:path";
 import { Command, Option } from "commander";
-import { formatRepositoryLocation, parseRepositoryLocation } from "../../../core/backup.ts";
+import { formatRepositoryLocation } from "../../../core/backup.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { printJson, printLine } from "../../../platform/runtime/print.ts";
 import { persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { outlastVersion } from "../../../platform/runtime/version.ts";
+import { parseRecordsLocation } from "../../../storage/proof/location.ts";
 import { readKnownProofs } from "../../../storage/proof/unsent.ts";
 import { auditPage } from "../../../verify/audit/page.ts";
 import { parseReportPeriod } from "../../../verify/audit/period.ts";
@@ -30,16 +31,8 @@ interface Options {
 
 /** A file gives the location, the name and the tests that it schedules. */
 async function selectRecords({ file, records, credentialsFile, name }: Options) {
-  if (records !== undefined) {
-    const location = parseRepositoryLocation(records, credentialsFile ?? null);
-    if (location?.kind === "folder" || location?.kind === "s3")
-      return { location, name: name ?? null, scheduled: [] };
-    throw usageError(
-      "the records must be in a directory or on S3",
-      "--records",
-      "use /DIRECTORY or s3:https://HOST/BUCKET/PREFIX",
-    );
-  }
+  if (records !== undefined)
+    return { location: parseRecordsLocation(records, credentialsFile), name: name ?? null, scheduled: [] };
   if (file === undefined)
     throw usageError(
       "no records were specified",

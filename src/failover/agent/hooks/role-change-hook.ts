@@ -7,8 +7,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { FailoverAgent } from "../failover-agent.ts";
-import { commandHook } from "./command-hook.ts";
-import { webhook } from "./webhook.ts";
+import { hookRunner } from "./hook-runner.ts";
 import { INITIAL_ROLE, trackRole, type HookRunner, type RoleChange } from "./role-change.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 
@@ -31,8 +30,7 @@ export function startRoleChangeHook({
   log,
 }: RoleChangeHookOptions): AsyncDisposable {
   const stop = new AbortController();
-  const run = hook.kind === "command" ? commandHook(hook, log) : webhook(hook, clock);
-  const queue = startHookQueue(run, agent.problems, log);
+  const queue = startHookQueue(hookRunner(hook, clock, log), agent.problems, log);
   const graceMs = Math.max(GRACE_MIN_MS, planToleranceMs(plan) ?? 0);
   const watching = (async () => {
     let tracked = INITIAL_ROLE;

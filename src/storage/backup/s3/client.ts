@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
 import { GetObjectCommand, HeadObjectCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import type { Bucket, BucketAccess, ObjectReference, ObjectRequest, ObjectResponse } from "./contract.ts";
-import { listObjects, listVersions } from "./listing.ts";
+import { listDirectories, listObjects, listVersions } from "./listing.ts";
 import { readDefaultRetention, readRetention, setRetention } from "./retention.ts";
 import { type BucketSession, openBucketSession, rejectionOf } from "./session.ts";
 
@@ -11,7 +11,8 @@ export function connectBucket(access: BucketAccess): Bucket {
   const session = openBucketSession(access);
   return {
     prefix: access.prefix,
-    objects: (path, signal) => listObjects(session, path, signal),
+    objects: (path, signal, after) => listObjects(session, path, signal, after),
+    directories: (signal) => listDirectories(session, signal),
     versions: (signal) => listVersions(session, signal),
     objectLock: (signal) => readDefaultRetention(session, signal),
     retention: (key, signal) => readRetention(session, key, signal),

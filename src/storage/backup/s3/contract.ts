@@ -50,8 +50,10 @@ export interface ObjectRetention {
  * response throws REPOSITORY_UNREACHABLE. The SDK retries throttling and transient errors first.
  */
 export interface Bucket extends Pick<BucketAccess, "prefix"> {
-  /** Lists the current objects under a path in the repository. Deleted ones can outnumber them many times. */
-  objects(path: string, signal: AbortSignal): Promise<CurrentObject[]>;
+  /** Lists the current objects under a path in the repository. Deleted ones can outnumber them many times. `after` is a path too. */
+  objects(path: string, signal: AbortSignal, after?: string): Promise<CurrentObject[]>;
+  /** The first parts of the paths that have several. */
+  directories(signal: AbortSignal): Promise<string[]>;
   /** Lists the versions of all objects under the prefix. The versions of each object are ordered newest first. */
   versions(signal: AbortSignal): Promise<ObjectVersion[]>;
   /** Returns null if the bucket has no default retention, so that anyone with the credentials can delete objects permanently. */

@@ -1,6 +1,7 @@
 // Lists the objects of a repository in a bucket, or their versions, page by page.
 import {
   ListObjectsV2Command,
+  type ListObjectsV2Request,
   ListObjectVersionsCommand,
   type ListObjectVersionsOutput,
   type ListObjectVersionsRequest,
@@ -9,26 +10,52 @@ import { definiteError, type OutlastError } from "../../../core/outcome.ts";
 import type { CurrentObject, ObjectVersion } from "./contract.ts";
 import type { BucketSession } from "./session.ts";
 
-export async function listObjects(
-  { client, Bucket, prefix, request }: BucketSession,
-  path: string,
+async function* pagesOf(
+  { client, Bucket, request }: BucketSession,
+  query: Pick<ListObjectsV2Request, "Prefix" | "StartAfter" | "Delimiter">,
   abortSignal: AbortSignal,
-): Promise<CurrentObject[]> {
-  const objects: CurrentObject[] = [];
+) {
   const where = "the bucket's objects";
   let ContinuationToken: string | undefined;
   while (true) {
-    const command = new ListObjectsV2Command({ Bucket, Prefix: prefix + path, ContinuationToken });
+    const command = new ListObjectsV2Command({ Bucket, ...query, ContinuationToken });
     const page = await request({ permission: "s3:ListBucket", where }, abortSignal, () =>
       client.send(command, { abortSignal }),
     );
-    for (const { Key = "", Size = 0, LastModified } of page.Contents ?? [])
-      objects.push({ key: Key, bytes: Size, lastModified: LastModified?.toISOString() ?? "" });
+    yield page;
     const next = page.NextContinuationToken;
-    if (!(page.IsTruncated ?? Boolean(next))) return objects;
+    if (!(page.IsTruncated ?? Boolean(next))) return;
     if (!next || next === ContinuationToken) throw stuckListingError(where, "ListObjectsV2");
     ContinuationToken = next;
   }
+}
+
+export async function listObjects(
+  session: BucketSession,
+  path: string,
+  signal: AbortSignal,
+  after = "",
+): Promise<CurrentObject[]> {
+  const objects: CurrentObject[] = [];
+  const query = {
+    Prefix: session.prefix + path,
+    StartAfter: after === "" ? undefined : session.prefix + after,
+  };
+  for await (const { Contents = [] } of pagesOf(session, query, signal))
+    for (const { Key = "", Size = 0, LastModified } of Contents)
+      objects.push({ key: Key, bytes: Size, lastModified: LastModified?.toISOString() ?? "" });
+  return objects;
+}
+
+export async function listDirectories(session: BucketSession, signal: AbortSignal): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { CommonPrefixes = [] } of pagesOf(
+    session,
+    { Prefix: session.prefix, Delimiter: "/" },
+    signal,
+  ))
+    for (const { Prefix = "" } of CommonPrefixes) names.push(Prefix.slice(session.prefix.length, -1));
+  return names;
 }
 
 export async function listVersions(

@@ -1,0 +1,65 @@
+// Judges the records of watchers: whether each still reports, and what it has seen lately. Pure.
+import { describeTest, type ProofRecord, testKey } from "../../core/api/proof-record.ts";
+import { failing, type Problem, unverified, warning } from "../../core/problem.ts";
+
+/** A watcher replaces the record of the current day this often. */
+export const WATCH_RECORD_INTERVAL_MS = 300_000;
+const SILENT_MS = 3 * WATCH_RECORD_INTERVAL_MS;
+/** An incident cannot be retested, so it stops being a problem after this long. */
+const INCIDENT_MS = 7 * 86_400_000;
+
+type WatchedDay = ProofRecord & { readonly observed: NonNullable<ProofRecord["observed"]> };
+
+/** The latest day of each watcher that has not been removed. `records` are ordered by their start. */
+export const activeWatchers = (records: readonly ProofRecord[]): WatchedDay[] =>
+  [...new Map(records.map((record) => [testKey(record), record])).values()].filter(
+    (record): record is WatchedDay => record.observed?.isLast === false,
+  );
+
+const isSilent = ({ start, end }: ProofRecord, nowMs: number): boolean =>
+  nowMs - Date.parse(end ?? start) >= SILENT_MS;
+
+export const silentWatchers = (records: readonly ProofRecord[], nowMs: number): WatchedDay[] =>
+  activeWatchers(records).filter((day) => isSilent(day, nowMs));
+
+function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
+  const { observed, start, end } = day;
+  if (isSilent(day, nowMs))
+    return unverified(
+      "WATCH_SILENT",
+      `it has reported nothing since ${end ?? start}`,
+      "check its host and its service; if it is no longer wanted, run 'outlast watch clean'",
+    );
+  return observed.outageSince === null
+    ? null
+    : failing(
+        "TARGET_UNAVAILABLE",
+        `writes have failed since ${observed.outageSince}`,
+        "check the database, and the network between it and the watcher",
+      );
+}
+
+function incidentProblem({ objectives, start }: ProofRecord, nowMs: number): Problem | null {
+  const missed = objectives.filter(({ met }) => met === false).map(({ name }) => name);
+  return missed.length === 0 || nowMs - Date.parse(start) >= INCIDENT_MS
+    ? null
+    : warning(
+        "OBJECTIVE_MISSED",
+        `the incident at ${start} missed the objective for the ${missed.join(" and the ")}`,
+        "find the cause in the database's logs; this warning ends after a week",
+      );
+}
+
+/** `records` are ordered by their start. */
+export function watchProblems(records: readonly ProofRecord[], nowMs: number): Problem[] {
+  const found = [
+    ...activeWatchers(records).map((day) => [day, watcherProblem(day, nowMs)] as const),
+    ...records
+      .filter(({ type }) => type === "incident")
+      .map((incident) => [incident, incidentProblem(incident, nowMs)] as const),
+  ].flatMap(([record, problem]) =>
+    problem === null ? [] : [[testKey(record), { ...problem, where: describeTest(record) }] as const],
+  );
+  // Of a watcher's incidents, only the latest that missed an objective counts.
+  return [...new Map(found).values()];
+}
