@@ -5,7 +5,7 @@ import type { Problem } from "../../core/problem.ts";
 import type { PipelineCommand, PipelineOptions } from "../../platform/runtime/pipeline/pipeline.ts";
 import type { PipelineResult, StreamTransform } from "../../platform/runtime/pipeline/data-paths.ts";
 import type { RestoreChoice } from "./restore-choice.ts";
-import type { ArchiveFormat } from "./split-archive.ts";
+import type { ArchiveFormat } from "./compression/split-archive.ts";
 
 export interface BackupRepository {
   /** The location as shown to the user. */

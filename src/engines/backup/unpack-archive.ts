@@ -3,7 +3,7 @@ import { asUnprivilegedUser } from "../../platform/linux/unprivileged-user.ts";
 import { WIDEN_PIPES } from "../../platform/runtime/pipeline/pipe.ts";
 import { findExecutable } from "../../platform/runtime/process.ts";
 import type { RestoreTask } from "./contract.ts";
-import { decompressPieces, ZSTD_SUFFIX } from "./zstd-pieces.ts";
+import { decompressPieces, ZSTD_SUFFIX } from "./compression/zstd-pieces.ts";
 
 /**
  * Widening the pipes before and after zstd saves a fifth of the time. Between two pipes, I/O threads only slow zstd down; before 1.5.3 it

@@ -1,7 +1,7 @@
 // Converts records to and from snapshot labels, so that listing a repository yields the catalogue without reading any
 // data. Pure.
 import type { BackupRecord } from "../../../core/backup.ts";
-import { PRECOMPRESSED_FILES } from "../../../engines/backup/precompression.ts";
+import { PRECOMPRESSED_FILES } from "../../../engines/backup/compression/precompression.ts";
 import { parseBranch, formatBranch } from "../../../engines/backup/timeline-branch.ts";
 
 /** The versions that this release reads (docs/contributing/stored-formats.md). */

@@ -1,10 +1,10 @@
-// A worker thread that compresses an archive on its way to the repository (src/engines/backup/compress-archive.ts). It runs at low priority, so
+// A worker thread that compresses an archive on its way to the repository (compress-archive.ts). It runs at low priority, so
 // that it does not slow down a database on the same host.
 import { readSync, writeSync } from "node:fs";
 import { handleThreadRequests, lowerThreadPriority } from "../../../platform/runtime/threads.ts";
 import { BACKUP_NICE } from "./nice.ts";
-import { compressArchive } from "../../../engines/backup/compress-archive.ts";
-import { splitArchive } from "../../../engines/backup/split-archive.ts";
+import { compressArchive } from "../../../engines/backup/compression/compress-archive.ts";
+import { splitArchive } from "../../../engines/backup/compression/split-archive.ts";
 import type { ArchivePacking } from "../../../engines/backup/repository-contract.ts";
 
 /** After `partBytes` the thread replies with `more`, and the next request supplies a new output. */

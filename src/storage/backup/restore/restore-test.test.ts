@@ -7,7 +7,7 @@ async function isRecordedAsVerified(problem: Problem): Promise<boolean> {
   const records: unknown[] = [];
   await restoreAndVerify({
     driver: { restore: async () => ({ databases: [], answers: [], problems: [problem] }) },
-    choice: { backup: { id: "backup" } },
+    choice: { backup: { id: "backup" }, logs: [] },
     repository: { storeRecord: async (record: unknown) => records.push(record) },
     queries: [],
     clock: { nowMs: () => 0, wall: () => "2027-01-01T00:00:00.000Z" },

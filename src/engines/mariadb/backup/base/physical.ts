@@ -10,7 +10,7 @@ import { runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreTask, BaseBackupTask } from "../../../backup/contract.ts";
 import { transferProgressReporter } from "../../../backup/transfer-progress.ts";
 import { unpackArchive } from "../../../backup/unpack-archive.ts";
-import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/precompression.ts";
+import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/compression/precompression.ts";
 import type { StoredMariadbBackup } from "./dump.ts";
 import { type IsolatedMariadbSpec, startIsolatedMariadb } from "../isolated-server.ts";
 import { observeBinlogPosition } from "../binlog/observer.ts";

@@ -10,7 +10,7 @@ import { type BranchRecord, branchBatchesOf } from "./choose-branch.ts";
 import { walMarkStart, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
 import { contiguousRange, spooledWalMark, type WalSpool, stageBatch, walDirectory } from "./spool.ts";
-import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/precompression.ts";
+import { mayPrecompress, PRECOMPRESSED_FILES } from "../../../backup/compression/precompression.ts";
 import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */

@@ -16,7 +16,7 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import type { BackupContext } from "../../../backup/contract.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 import { walSegmentName, segmentStart } from "../wal/segments.ts";
-import { decompressPieces, ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { decompressPieces, ZSTD_SUFFIX } from "../../../backup/compression/zstd-pieces.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import { readStoredFile } from "../../../backup/stored-file.ts";
 

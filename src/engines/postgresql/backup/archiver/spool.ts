@@ -24,7 +24,7 @@ import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { computeWalMark, type WalRange } from "../wal/mark.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
 import { compressSegments } from "../wal/compressed-segments.ts";
-import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { ZSTD_SUFFIX } from "../../../backup/compression/zstd-pieces.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 
 const spoolSchema = z.object({

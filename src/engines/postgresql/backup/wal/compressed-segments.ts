@@ -6,7 +6,7 @@ import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
 import { listDirectory } from "../../../../platform/runtime/files/files.ts";
 import { forEachConcurrently } from "../../../../platform/runtime/for-each-concurrently.ts";
 import { availableThreads, startThread, type Thread } from "../../../../platform/runtime/threads.ts";
-import { ZSTD_SUFFIX } from "../../../backup/zstd-pieces.ts";
+import { ZSTD_SUFFIX } from "../../../backup/compression/zstd-pieces.ts";
 import type { SegmentRequest } from "./segment-thread.ts";
 
 const THREADS_MAX = 4;

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import type { FileOwner } from "../../../../platform/runtime/files/file-owner.ts";
 import { handleThreadRequests } from "../../../../platform/runtime/threads.ts";
-import { compressPiece, decompressPieces, PIECE_BYTES } from "../../../backup/zstd-pieces.ts";
+import { compressPiece, decompressPieces, PIECE_BYTES } from "../../../backup/compression/zstd-pieces.ts";
 
 export interface SegmentRequest {
   /** A compressed file is also flushed to disk. */

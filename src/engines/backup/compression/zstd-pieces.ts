@@ -1,7 +1,7 @@
 // Compresses data in independent pieces, so that equal pieces yield equal bytes, which the repository deduplicates. `zstd -d` reads the
 // result as one file. A skippable frame before each piece holds its length, because Node's zstd stream loses the data that follows a short frame.
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { releaseBuffers } from "../../platform/runtime/pipeline/release-buffers.ts";
+import { releaseBuffers } from "../../../platform/runtime/pipeline/release-buffers.ts";
 
 /** Ends the name of a compressed file. */
 export const ZSTD_SUFFIX = ".zst";

@@ -1,5 +1,5 @@
 // Decides whether WAL and MariaDB's physical backups are compressed before they are stored. Pure.
-import type { BackupRecord } from "../../core/backup.ts";
+import type { BackupRecord } from "../../../core/backup.ts";
 
 /**
  * Release 0.1.0 cannot read such data, and its cold site would fail over to an older point. A site may still run that release as long as
