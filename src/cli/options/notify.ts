@@ -2,7 +2,6 @@
 import { join } from "node:path";
 import { Option } from "commander";
 import type { NotifyTiming } from "../../core/notify/changes.ts";
-import type { NotifySpec } from "../../core/notify/message.ts";
 import { loadNotifySpec } from "../../plan/load-notify.ts";
 import { type Notifier, openNotifier } from "../../platform/notify/notifier.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
@@ -21,13 +20,12 @@ interface NotifierIdentity {
   readonly timing: NotifyTiming;
 }
 
-/** `setting` is the path of a file, or the setting itself. */
 export async function notifierOf(
-  setting: string | NotifySpec | undefined,
+  file: string | undefined,
   { name, of, timing }: NotifierIdentity,
 ): Promise<Notifier | null> {
-  if (setting === undefined) return null;
-  const spec = typeof setting === "string" ? await loadNotifySpec(setting) : setting;
+  if (file === undefined) return null;
+  const spec = await loadNotifySpec(file);
   const stateFile = join(stateDirectory(), "notifications", `${digestOf([name, of]).slice(-16)}.json`);
   return await openNotifier({
     spec,

@@ -31,7 +31,7 @@ interface ReportedProblem {
   readonly atMs: number;
 }
 
-/** What a channel has been told. The sites of a cluster merge theirs. */
+/** What a channel has been told. */
 export interface Reported {
   /** Counts messages. It begins with the time in seconds, so that a lost state repeats no message's ID. */
   readonly serial: number;
@@ -182,7 +182,7 @@ export function changesSince(
 }
 
 /** Of each problem, the later report counts. */
-export function mergeReported(one: Reported, other: Reported): Reported {
+function mergeReported(one: Reported, other: Reported): Reported {
   const entries = [one, other]
     .flatMap(({ problems }) => Object.entries(problems))
     .toSorted(([, a], [, b]) => a.serial - b.serial || a.atMs - b.atMs);

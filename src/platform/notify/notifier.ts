@@ -4,7 +4,6 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import {
   changesSince,
-  mergeReported,
   nothingReported,
   type NotifyTiming,
   type Observation,
@@ -124,8 +123,7 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
     const failure = await deliver(options, channel, message, signal);
     if (failure !== null && signal.aborted) return;
     noteFailure(channel, failure);
-    if (failure === null)
-      [state.reported, state.undelivered] = [mergeReported(state.reported, reported), null];
+    if (failure === null) [state.reported, state.undelivered] = [reported, null];
     else if (wallMs() - Date.parse(message.at) > UNDELIVERED_MAX_MS) {
       const about = { id: digest(message.id), at: clock.wall(), cost: "unknown" };
       const events = [
@@ -166,12 +164,12 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
 /** Observes at the interval until the signal aborts. `observe` returns null while there is nothing to go by. */
 export async function keepNotifying(
   notifier: Notifier,
-  observe: () => Promise<Observation | null> | Observation | null,
+  observe: () => Observation | null,
   { intervalMs, clock }: Pick<DeliveryContext, "clock"> & { readonly intervalMs: number },
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const observation = await observe();
+    const observation = observe();
     if (observation !== null && !signal.aborted) await notifier.step(observation, signal);
     await clock.sleep(intervalMs, signal);
   }

@@ -22,6 +22,13 @@ const isSilent = ({ start, end }: ProofRecord, nowMs: number): boolean =>
 export const silentWatchers = (records: readonly ProofRecord[], nowMs: number): WatchedDay[] =>
   activeWatchers(records).filter((day) => isSilent(day, nowMs));
 
+export const outageProblem = (since: string, lastError?: string): Problem =>
+  failing(
+    "TARGET_UNAVAILABLE",
+    `writes have failed since ${since}${lastError === undefined ? "" : `: ${lastError}`}`,
+    "check the database, and the network between it and the watcher",
+  );
+
 function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
   const { observed, start, end } = day;
   if (isSilent(day, nowMs))
@@ -30,13 +37,7 @@ function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
       `it has reported nothing since ${end ?? start}`,
       "check its host and its service; if it is no longer wanted, run 'outlast watch clean'",
     );
-  return observed.outageSince === null
-    ? null
-    : failing(
-        "TARGET_UNAVAILABLE",
-        `writes have failed since ${observed.outageSince}`,
-        "check the database, and the network between it and the watcher",
-      );
+  return observed.outageSince === null ? null : outageProblem(observed.outageSince);
 }
 
 function incidentProblem({ objectives, start }: ProofRecord, nowMs: number): Problem | null {

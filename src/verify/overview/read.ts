@@ -7,7 +7,6 @@ import {
   type Proofs,
   type RecordsLocation,
   type ScheduleEntry,
-  withoutEndedPlaceholders,
 } from "../../core/api/proof-record.ts";
 import { formatRepositoryLocation } from "../../core/backup.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
@@ -42,7 +41,7 @@ interface Remembered extends Proofs {
 }
 
 /** Leaves out the records that can change neither the status nor a trend. Pure. */
-export function relevantRecords(records: readonly ProofRecord[]): ProofRecord[] {
+function relevantRecords(records: readonly ProofRecord[]): ProofRecord[] {
   const kept = new Set([
     ...records.filter(({ placeholder }) => placeholder !== undefined),
     ...[...Map.groupBy(records, retestKey).values()].flatMap((series) => [
@@ -109,7 +108,7 @@ async function readName(
     : `${name}/${proofId(new Date(nowMs - RECENT_MS).toISOString(), "", null).slice(0, 8)}`;
   return {
     ...proofs,
-    records: relevantRecords(withoutEndedPlaceholders(proofs.records)),
+    records: relevantRecords(proofs.records),
     comparedMs: isQuick ? known.comparedMs : nowMs,
     from,
     olderDigest: isQuick ? known.olderDigest : olderDigestOf(listing, from),

@@ -69,12 +69,7 @@ function figureOf(series: readonly ProofRecord[], field: keyof typeof OBJECTIVE_
   };
 }
 
-export function overviewRow(
-  name: string,
-  location: RecordsLocation,
-  proofs: Proofs,
-  nowMs: number,
-): OverviewRow {
+function overviewRow(name: string, location: RecordsLocation, proofs: Proofs, nowMs: number): OverviewRow {
   const subject = {
     name,
     location,

@@ -3,11 +3,11 @@
 import type { ProofRecord } from "../../core/api/proof-record.ts";
 import type { Observation } from "../../core/notify/changes.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import { failing, type Problem, problemFromFailure, unverified } from "../../core/problem.ts";
+import { type Problem, problemFromFailure, unverified } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
-import { WATCH_RECORD_INTERVAL_MS } from "../../storage/proof/watch-problems.ts";
+import { outageProblem, WATCH_RECORD_INTERVAL_MS } from "../../storage/proof/watch-problems.ts";
 import { sendOnce } from "../load/read-back/target.ts";
 import { dayRecord, incidentEvent, incidentRecord, type WatchSubject } from "./records.ts";
 import {
@@ -240,7 +240,6 @@ export function createWatcher(options: WatcherOptions) {
   }
 
   return {
-    state: () => state,
     /** Null unless a probe has counted just now. */
     isAvailable: () =>
       wallMs() - (state.probedMs ?? 0) > resolutionMs(deadlineMs) + MAINTAIN_MS ? null : !isFailing(),
@@ -248,13 +247,8 @@ export function createWatcher(options: WatcherOptions) {
     observation(): Observation {
       const { outage, events } = state;
       const since = new Date(outage?.startMs ?? 0).toISOString();
-      const unavailable = failing(
-        "TARGET_UNAVAILABLE",
-        `writes have failed since ${since}: ${lastError}`,
-        "check the database, and the network between it and the watcher",
-      );
       return {
-        problems: [...(isFailing() ? [unavailable] : []), ...problems.values()],
+        problems: [...(isFailing() ? [outageProblem(since, lastError)] : []), ...problems.values()],
         events,
         cost: isFailing()
           ? `no write has succeeded for ${formatLongDuration(wallMs() - (outage?.startMs ?? 0))}`

@@ -1,6 +1,7 @@
 // `outlast watch URL`: writes to any database once a second, and records each outage; docs/how-to/watch.md.
 import { Command, Option } from "commander";
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
+import type { Observation } from "../../../core/notify/changes.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { problemSamples } from "../../../core/problem.ts";
 import { CONTINUOUS, keepNotifying } from "../../../platform/notify/notifier.ts";
@@ -79,10 +80,10 @@ async function watch(url: string, options: Options): Promise<void> {
   }
   const ended = new AbortController();
   const running = AbortSignal.any([signal, ended.signal]);
-  const observe = () =>
-    watcher.isAvailable() === null && watcher.observation().problems.length === 0
-      ? null
-      : watcher.observation();
+  function observe(): Observation | null {
+    const observation = watcher.observation();
+    return watcher.isAvailable() === null && observation.problems.length === 0 ? null : observation;
+  }
   const parts = [
     watcher.run(running),
     ...(notifier === null ? [] : [keepNotifying(notifier, observe, { intervalMs: 2_000, clock }, running)]),

@@ -17,6 +17,7 @@ import { auditText } from "../../../verify/audit/text.ts";
 import { prepareEvidenceRoot } from "../../../verify/evidence/prepare-root.ts";
 import { loadProofSubject } from "../../../verify/proof/load-subject.ts";
 import { outputOption } from "../../options/shared.ts";
+import { recordsCredentialsOption } from "../../options/records.ts";
 
 interface Options {
   readonly from: string;
@@ -98,7 +99,7 @@ export function build(): Command {
       "--records <location>",
       "where the proof records are: /DIRECTORY or s3:https://HOST/BUCKET/PREFIX",
     )
-    .option("--credentials-file <file>", "AWS credentials file, for records on S3")
+    .addOption(recordsCredentialsOption())
     .option("--name <name>", "report only on this plan or rehearsal (default: all in the location)")
     .option("--out <directory>", "where report.html and report.json are written (default: report-FROM-to-TO)")
     .addOption(outputOption())
