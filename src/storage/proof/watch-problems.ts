@@ -40,15 +40,19 @@ function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
   return observed.outageSince === null ? null : outageProblem(observed.outageSince);
 }
 
-function incidentProblem({ objectives, start }: ProofRecord, nowMs: number): Problem | null {
+function incidentProblem({ objectives, result, start }: ProofRecord, nowMs: number): Problem | null {
+  if (nowMs - Date.parse(start) >= INCIDENT_MS) return null;
   const missed = objectives.filter(({ met }) => met === false).map(({ name }) => name);
-  return missed.length === 0 || nowMs - Date.parse(start) >= INCIDENT_MS
-    ? null
-    : warning(
-        "OBJECTIVE_MISSED",
-        `the incident at ${start} missed the objective for the ${missed.join(" and the ")}`,
-        "find the cause in the database's logs; this warning ends after a week",
-      );
+  const remedy = "find the cause in the database's logs; this warning ends after a week";
+  if (missed.length > 0)
+    return warning(
+      "OBJECTIVE_MISSED",
+      `the incident at ${start} missed the objective for the ${missed.join(" and the ")}`,
+      remedy,
+    );
+  return result.lostWrites === null
+    ? warning("READ_BACK_INCOMPLETE", `it is unknown how many writes the incident at ${start} lost`, remedy)
+    : null;
 }
 
 /** `records` are ordered by their start. */
@@ -59,8 +63,10 @@ export function watchProblems(records: readonly ProofRecord[], nowMs: number): P
       .filter(({ type }) => type === "incident")
       .map((incident) => [incident, incidentProblem(incident, nowMs)] as const),
   ].flatMap(([record, problem]) =>
-    problem === null ? [] : [[testKey(record), { ...problem, where: describeTest(record) }] as const],
+    problem === null
+      ? []
+      : [[testKey(record) + problem.code, { ...problem, where: describeTest(record) }] as const],
   );
-  // Of a watcher's incidents, only the latest that missed an objective counts.
+  // Of a watcher's incidents, only the latest with each problem counts.
   return [...new Map(found).values()];
 }

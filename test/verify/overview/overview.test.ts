@@ -109,3 +109,21 @@ test("a failed, an overdue and a recovered test, and a silent watcher, each send
     ["overview: RECORDS_UNREADABLE began", []],
   );
 });
+
+test("an incident whose loss is unknown is not shown as healthy for a week", () => {
+  const startMs = Date.parse("2026-01-01T00:00:00Z");
+  function stateAfter(days: number, lostWrites: number | null) {
+    const incident = exampleProof(at(startMs), "completed", { type: "incident", objectives: [] });
+    const nowMs = startMs + days * DAY_MS;
+    const records = [
+      { ...incident, result: { ...incident.result, lostWrites } },
+      exampleProof(at(nowMs - 3_600_000)),
+    ];
+    const names = new Map([["shop", { records, schedules: [], damaged: [] }]]);
+    return overviewRows({ kind: "folder", path: "/records" }, names, nowMs)[0]?.state;
+  }
+  assert.deepEqual(
+    [stateAfter(1, 0), stateAfter(1, null), stateAfter(8, null)],
+    ["healthy", "warning", "healthy"],
+  );
+});
