@@ -35,8 +35,7 @@ function* piecesOf(path: string, convert: (piece: Buffer) => Iterable<Uint8Array
 }
 
 function contentOf({ action, source }: SegmentRequest): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
-  if (action === "decompress")
-    return decompressPieces(createReadStream(source, { highWaterMark: PIECE_BYTES }));
+  if (action === "decompress") return decompressPieces(createReadStream(source));
   return piecesOf(source, action === "copy" ? (bytes) => [bytes] : compressPiece);
 }
 
@@ -44,6 +43,10 @@ handleThreadRequests(async (message) => {
   const request = message as SegmentRequest;
   using output = openFile(request.target, "wx");
   if (request.owner !== null) fchownSync(output.fd, request.owner.uid, request.owner.gid);
-  for await (const bytes of contentOf(request)) writeFileSync(output.fd, bytes);
+  for await (const bytes of contentOf(request)) {
+    writeFileSync(output.fd, bytes);
+    // A minor collection does not free zlib's output. Detaching it does, which halves the memory of a restore.
+    if (request.action !== "copy") (bytes.buffer as ArrayBuffer).transfer(0);
+  }
   if (request.action === "compress") fdatasyncSync(output.fd);
 });
