@@ -18,6 +18,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "watch clean": [
     "outlast watch clean postgres://app@db.example.com/shop --name shop --records /mnt/records",
   ],
+  "install watch": ["outlast install watch --url-file shop.url --name shop --records /mnt/records"],
   notify: ["outlast notify -f notify.yaml"],
   report: [
     "outlast report --from 2026-01-01 --to 2026-03-31 -f rehearsal.yaml",

@@ -271,6 +271,12 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     linux: true,
     load: () => import("./commands/internal/agent.ts"),
   },
+  "site-notifier": {
+    summary: "Send a plan's notifications, for a site's agent",
+    hidden: true,
+    linux: true,
+    load: () => import("./commands/internal/site-notifier.ts"),
+  },
   "check-spool": {
     summary: "Fail if a backup scheduler has left WAL or binlog unarchived",
     hidden: true,

@@ -213,7 +213,7 @@ function backupOf({ storage: repository, proof: restoreTest, with: companions = 
   };
 }
 
-/** Omits `spec.proof`, so that the agents and backup schedulers of a lab never write to the user's records. */
+/** Omits `spec.proof` and `spec.notify`, so that a lab never writes to the user's records, and alarms nobody. */
 export function formatPlan(plan: Plan): string {
   const document = new Document(documentOf(plan), { aliasDuplicateObjects: false });
   for (const key of ["sites", "regions", "links", "objectives"]) {

@@ -1,18 +1,26 @@
-// Reads the file of --notify.
-import * as z from "zod";
+// Reads the `notify` setting of a plan, of a rehearsal file, or of a file that has nothing else.
 import type { NotifySpec } from "../core/notify/message.ts";
 import { usageError } from "../core/outcome.ts";
+import { isMap } from "../platform/yaml/fields.ts";
 import { formatYamlFinding } from "../platform/yaml/finding.ts";
-import { readYaml } from "../platform/yaml/read-yaml.ts";
+import { type LocatedDocument, readYaml } from "../platform/yaml/read-yaml.ts";
 import { readPlanText } from "./load.ts";
 import { notifySchema } from "./schema/notify.ts";
 
-const fileSchema = z.strictObject({ notify: notifySchema });
+function find(raw: unknown): LocatedDocument {
+  if (isMap(raw) && "notify" in raw) return { at: ["notify"], value: raw["notify"] };
+  const spec = isMap(raw) ? raw["spec"] : null;
+  return isMap(spec) && "notify" in spec
+    ? { at: ["spec", "notify"], value: spec["notify"] }
+    : { problem: "the file has neither notify nor spec.notify" };
+}
 
 /** Throws (exit 2) if the file has no valid setting. */
 export async function loadNotifySpec(file: string): Promise<NotifySpec> {
-  const { value, findings } = readYaml(await readPlanText(file), file, "a notify setting", fileSchema);
-  if (value !== null && findings().length === 0) return value.notify;
+  const { value, findings } = readYaml(await readPlanText(file), file, "a notify setting", notifySchema, {
+    find,
+  });
+  if (value !== null && findings().length === 0) return value;
   throw usageError(
     findings().map(formatYamlFinding).join("\n"),
     file,

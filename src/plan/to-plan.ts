@@ -251,6 +251,7 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
       ? {}
       : { probeFromSites: spec.probeFromSites }),
     ...toRoleChangeHook(spec),
+    ...(spec.notify === undefined ? {} : { notify: spec.notify }),
     ...(spec.kubernetes === undefined ? {} : { kubernetes: spec.kubernetes }),
   };
   return { ...plan, balancer: { ...plan.balancer, port: balancer.port ?? defaultClientPort(plan) } };

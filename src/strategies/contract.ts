@@ -124,6 +124,8 @@ export interface SiteAgentOptions {
   /** If null, the agent uses its own token, in the data directory. */
   readonly tokenFileOverride: string | null;
   readonly drills?: AgentDrillOptions | undefined;
+  /** What the site's notifier has told, or null if none is running. */
+  readonly told?: (() => object | null) | undefined;
   /** Restores the workload's newest backup. Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
   /** Absent if the plan cannot be changed while the agent runs. */

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 
 /** Writes the URL files of a `notify` setting into `directory`. `status` is that of the next responses. */
-export async function startWebhookReceiver(directory: string) {
+export async function startWebhookReceiver(directory: string, host = "127.0.0.1") {
   const state = { status: 200, heartbeats: 0, bodies: [] as string[] };
   const server = createServer((request, response) => {
     void text(request).then((body) => {
@@ -15,9 +15,9 @@ export async function startWebhookReceiver(directory: string) {
       else state.bodies.push(body);
       response.writeHead(state.status, { location: "/elsewhere" }).end();
     });
-  }).listen(0, "127.0.0.1");
+  }).listen(0, host);
   await once(server, "listening");
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/secret-token`;
+  const url = `http://${host}:${(server.address() as AddressInfo).port}/secret-token`;
   const spec = {
     webhookFile: join(directory, "url"),
     heartbeatFile: join(directory, "url"),
@@ -29,6 +29,7 @@ export async function startWebhookReceiver(directory: string) {
     writeFile(file, JSON.stringify({ notify: spec })),
   ]);
   return Object.assign(state, {
+    url,
     spec,
     file,
     messages: () => state.bodies.map((body) => JSON.parse(body)),

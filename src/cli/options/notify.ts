@@ -1,6 +1,5 @@
-// Defines --notify, and opens the notifier of a command.
+// Opens the notifier of a command with --notify.
 import { join } from "node:path";
-import { Option } from "commander";
 import type { NotifyTiming } from "../../core/notify/changes.ts";
 import { loadNotifySpec } from "../../plan/load-notify.ts";
 import { type Notifier, openNotifier } from "../../platform/notify/notifier.ts";
@@ -8,9 +7,7 @@ import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { stateDirectory } from "../../platform/runtime/directories.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { digestOf } from "../../storage/proof/encoding.ts";
-
-export const notifyOption = (): Option =>
-  new Option("--notify <file>", "send notifications as this file's 'notify' setting says");
+import type { NotifySpec } from "../../core/notify/message.ts";
 
 interface NotifierIdentity {
   /** Begins each message's title. */
@@ -20,12 +17,18 @@ interface NotifierIdentity {
   readonly timing: NotifyTiming;
 }
 
+/** `setting` is the path of a file, or the setting itself. */
+export function notifierOf(setting: string | NotifySpec, identity: NotifierIdentity): Promise<Notifier>;
+export function notifierOf(
+  setting: string | NotifySpec | undefined,
+  identity: NotifierIdentity,
+): Promise<Notifier | null>;
 export async function notifierOf(
-  file: string | undefined,
+  setting: string | NotifySpec | undefined,
   { name, of, timing }: NotifierIdentity,
 ): Promise<Notifier | null> {
-  if (file === undefined) return null;
-  const spec = await loadNotifySpec(file);
+  if (setting === undefined) return null;
+  const spec = typeof setting === "string" ? await loadNotifySpec(setting) : setting;
   const stateFile = join(stateDirectory(), "notifications", `${digestOf([name, of]).slice(-16)}.json`);
   return await openNotifier({
     spec,

@@ -80,3 +80,6 @@ export const searchTimeoutOption = (): Option =>
 /** An option for positive controls or for Outlast's own processes, which the help omits. */
 export const hiddenOption = (flags: string, description?: string): Option =>
   new Option(flags, description).hideHelp();
+
+export const notifyOption = (): Option =>
+  new Option("--notify <file>", "send notifications as this file's 'notify' setting says");

@@ -13,6 +13,7 @@ import {
   agentHistorySchema,
 } from "./agent-workflows.ts";
 import { publishedPlanSchema } from "./applied-plan.ts";
+import { toldSchema } from "./told.ts";
 
 /** `code` identifies the missing role or the certificate problem. Other refusals have only a message. */
 const refusalSchema = z.object({ error: z.string(), code: z.string().optional() });
@@ -161,6 +162,12 @@ export const AGENT_ROUTES = {
     path: "/v1/history",
     summary: "List the workload's failovers, switchovers and other operations, oldest first",
     responses: { 200: agentHistorySchema, 503: refusalSchema },
+  },
+  notifications: {
+    method: "GET",
+    path: "/v1/peers/notifications",
+    summary: "Get what this site's notifier has told, or 404 if none is running. For other sites' notifiers",
+    responses: { 200: toldSchema, 404: refusalSchema },
   },
   reviewLoss: {
     method: "POST",

@@ -24,14 +24,13 @@ export interface NotifyTiming {
 
 interface ReportedProblem {
   readonly problem: ProblemJson;
-  /** "brief": it was reported with an event before it had settled, and its end is no news if it comes soon. */
-  readonly state: "open" | "brief" | "flapping" | "ended";
+  readonly state: "open" | "flapping" | "ended";
   readonly serial: number;
   /** Wall time, as everywhere here, because it outlasts the process. */
   readonly atMs: number;
 }
 
-/** What a channel has been told. */
+/** What a channel has been told. The sites of a cluster merge theirs (src/core/api/told.ts). */
 export interface Reported {
   /** Counts messages. It begins with the time in seconds, so that a lost state repeats no message's ID. */
   readonly serial: number;
@@ -61,8 +60,10 @@ export interface Sightings {
 /** A problem that has not been reported is forgotten after this long. */
 const FORGET_MS = 60_000;
 const SETTLING_MAX_MS = 60_000;
-const BRIEF_MS = 60_000;
-const EVENTS_MAX = 100;
+/** An event takes along the changes that have lasted this long. */
+const WITH_EVENT_MS = 2_000;
+/** An observation has at most this many, so that none is lost while they wait. */
+export const EVENTS_MAX = 100;
 const EVENT_MESSAGES_MAX = 3;
 const ENDED_MAX = 200;
 
@@ -122,7 +123,7 @@ export interface Changes {
   readonly ended: readonly NotifiedProblem[];
   /** What the message's ID is derived from. */
   readonly identity: readonly unknown[];
-  /** Applies once the message is delivered, or at once if there is nothing to say. */
+  /** Applies once the message is delivered. */
   readonly reported: Reported;
 }
 
@@ -140,7 +141,7 @@ export function changesSince(
   const events = recent.filter(
     ({ id, at }) => !isHeld && Date.parse(at) >= reported.sinceMs && !reported.events.includes(id),
   );
-  const waitMs = events.length > 0 ? 0 : settleMs;
+  const waitMs = events.length > 0 ? Math.min(WITH_EVENT_MS, settleMs) : settleMs;
   const serial = reported.serial + 1;
   const [began, ended]: [NotifiedProblem[], NotifiedProblem[]] = [[], []];
   const changed: Record<string, ReportedProblem> = {};
@@ -154,13 +155,12 @@ export function changesSince(
         problem,
         serial,
         atMs,
-        state: presentMs < settleMs ? "brief" : isBack ? "flapping" : "open",
+        state: isBack ? "flapping" : "open",
       };
       began.push({ ...problem, returns });
     } else if (wasOpen && !isPresent && atMs - changedMs >= (entry.state === "flapping" ? flapMs : waitMs)) {
-      const isNews = entry.state !== "brief" || changedMs - entry.atMs >= BRIEF_MS;
       changed[key] = { problem, serial, atMs, state: "ended" };
-      if (isNews) ended.push({ ...problem, returns });
+      ended.push({ ...problem, returns });
     }
   }
   if (events.length + Object.keys(changed).length === 0) return null;
@@ -182,7 +182,7 @@ export function changesSince(
 }
 
 /** Of each problem, the later report counts. */
-function mergeReported(one: Reported, other: Reported): Reported {
+export function mergeReported(one: Reported, other: Reported): Reported {
   const entries = [one, other]
     .flatMap(({ problems }) => Object.entries(problems))
     .toSorted(([, a], [, b]) => a.serial - b.serial || a.atMs - b.atMs);
@@ -190,7 +190,7 @@ function mergeReported(one: Reported, other: Reported): Reported {
   return {
     serial: Math.max(one.serial, other.serial),
     sinceMs: Math.min(one.sinceMs, other.sinceMs),
-    events: [...new Set([...one.events, ...other.events])].slice(-EVENTS_MAX),
+    events: [...new Set([...one.events, ...other.events])].slice(-2 * EVENTS_MAX),
     eventsToldMs: [...new Set([...one.eventsToldMs, ...other.eventsToldMs])]
       .toSorted((a, b) => a - b)
       .slice(-EVENT_MESSAGES_MAX),

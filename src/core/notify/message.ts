@@ -45,6 +45,8 @@ export interface Notification {
 /** These keep a message within the limits of chat services and of an environment variable. */
 const LISTED_MAX = 10;
 const TEXT_MAX = 500;
+/** Slack and Mattermost split a longer text, and its second part would be outside the code block. */
+const CHAT_TEXT_MAX = 3_800;
 
 const cleaned = (text: string): string =>
   maskPasswords(text)
@@ -126,5 +128,9 @@ export function slackBody(message: Notification): { readonly text: string } {
     .replaceAll("<", "&lt;")
     .replaceAll(">", "&gt;")
     .replaceAll("`", "'");
-  return { text: `\`\`\`\n${text}\n\`\`\`` };
+  const fitted =
+    text.length <= CHAT_TEXT_MAX
+      ? text
+      : `${text.slice(0, text.lastIndexOf("\n", CHAT_TEXT_MAX))}\n…\nmessage ${message.id}`;
+  return { text: `\`\`\`\n${fitted}\n\`\`\`` };
 }

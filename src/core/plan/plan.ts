@@ -10,6 +10,7 @@ import type { KubernetesSpec } from "./kubernetes.ts";
 import type { DnsServerSpec } from "./dns-server.ts";
 import type { EastWestSpec, PlanEndpoint } from "./east-west.ts";
 import type { ProofSpec } from "../api/proof-record.ts";
+import type { NotifySpec } from "../notify/message.ts";
 
 export type FailureDomain = "node" | "zone" | "site" | "region";
 
@@ -333,6 +334,8 @@ export interface Plan<S extends Strategy = Strategy> {
   /** Whether the sites probe each other's client ports. If absent, they do, and a port that never admitted them is no problem. */
   readonly probeFromSites?: "always" | "never";
   readonly roleChangeHook?: RoleChangeHook;
+  /** If absent, the agents tell nobody (docs/how-to/notify.md). */
+  readonly notify?: NotifySpec;
   readonly kubernetes?: KubernetesSpec;
 }
 

@@ -41,6 +41,8 @@ export const INSTALL_PATHS = {
   record: INSTALL_RECORD_FILE,
   /** Has one such record for each timer. */
   timers: join(STATE, "timers"),
+  /** Has one such record, and the connection string, for each watcher. */
+  watchers: join(STATE, "watchers"),
   /** Holds engines and tools that the distribution lacks. It is also the system user's home directory. */
   cache: INSTALLED_CACHE_DIRECTORY,
 } as const;

@@ -45,12 +45,15 @@ import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
 import { requireRoot } from "./prerequisites.ts";
 import { uninstallTimers } from "./timers.ts";
 import { isRemovedSite } from "../../plan/applied/record.ts";
+import { uninstallWatchServices } from "./watch-service.ts";
 
 export interface UninstallOptions {
   readonly withData?: string;
   readonly dryRun?: boolean;
   /** Remove only the timers of the plan or rehearsal with this name. */
   readonly schedule?: string;
+  /** Remove only the watcher with this name. */
+  readonly watch?: string;
 }
 
 /** Finds a process that outlived its agent, or whose agent was not run by a service. */
@@ -105,7 +108,17 @@ export async function uninstallFromThisMachine(
   options: UninstallOptions,
   print: (line: string) => void,
 ): Promise<void> {
-  const { withData, dryRun, schedule } = options;
+  const { withData, dryRun, schedule, watch } = options;
+  if (watch !== undefined) {
+    if ((await uninstallWatchServices(watch, options, print)) > 0) return;
+    throw usageError(
+      `this machine has no watcher "${watch}"`,
+      "--watch",
+      "'outlast uninstall --dry-run' lists the watchers",
+    );
+  }
+  const uninstallTests = async () =>
+    (await uninstallTimers(null, options, print)) + (await uninstallWatchServices(null, options, print));
   if (schedule !== undefined) {
     if ((await uninstallTimers(schedule, options, print)) > 0) return;
     throw usageError(
@@ -116,7 +129,7 @@ export async function uninstallFromThisMachine(
   }
   const record = await withoutLeftCluster(await loadInstallRecord());
   if (record === null) {
-    if ((await uninstallTimers(null, options, print)) === 0) print("Nothing is installed on this machine.");
+    if ((await uninstallTests()) === 0) print("Nothing is installed on this machine.");
     return;
   }
   if (withData !== undefined && withData !== record.workload)
@@ -129,7 +142,7 @@ export async function uninstallFromThisMachine(
     );
   if (dryRun !== true) requireRoot("removing services", "outlast uninstall");
   if (withData !== undefined) await refuseAdopted(record);
-  await uninstallTimers(null, options, print);
+  await uninstallTests();
   const machineState = {
     files: await readExistingFiles(Object.keys(record.files)),
     services: await readServiceStates(record.services),

@@ -45,6 +45,7 @@ export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   | "startStoreFilter"
   | "tokenFileOverride"
   | "drills"
+  | "told"
   | "planFile"
   | "predecessor"
   | "isAddedSite"
@@ -200,6 +201,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
       report: () => witnessReport(observations()),
       peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,
+      told: options.told,
       planFollower,
       securing: siteSecuring({
         ...options,

@@ -51,7 +51,7 @@ export interface PinnedPlanFile extends PlanFile {
   current(): RunningPlan & PinnedPlan;
 }
 
-const specOf = (plan: Plan) => ({ ...documentOf(plan).spec, proof: plan.proof });
+const specOf = (plan: Plan) => ({ ...documentOf(plan).spec, proof: plan.proof, notify: plan.notify });
 
 /** Sites that were installed by different releases may state the creation values or not. */
 function digestOf(plan: Plan): string {

@@ -105,6 +105,20 @@ export const GENERAL_KEYS: KeyDescriptions = {
     "Whether the sites probe each other's client ports. With `auto`, a blocked probe is a problem only if a probe between the sites has got through before. With `always`, it is a problem in any case. Use `never` if you close these ports to the other sites on purpose. Gateways always probe.",
     "`auto`",
   ),
+  "spec.notify": keyDescription(
+    "Whom the sites tell when a problem of `outlast status` begins or ends, and after a failover. Set at least one of `webhookFile`, `command` and `heartbeatFile`.",
+    "none",
+  ),
+  "spec.notify.webhookFile": keyDescription(
+    "A file at every site with the URL that receives each message as a POST.",
+  ),
+  "spec.notify.format": keyDescription("The body of the POST. Mattermost accepts `slack` too."),
+  "spec.notify.command": keyDescription(
+    "A program and its arguments. It reads the message from standard input.",
+  ),
+  "spec.notify.heartbeatFile": keyDescription(
+    "A file at every site with a URL that gets a GET every minute while all is well.",
+  ),
   "spec.hooks": keyDescription(
     "Commands or webhooks that the agents run. Not available with the `distributed` strategy.",
     "none",

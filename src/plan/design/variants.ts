@@ -101,7 +101,15 @@ function balancerFor(base: Plan, { sites, strategy }: VariantLayout): BalancerSp
 }
 
 function applyLayout(base: Plan, layout: VariantLayout): Plan {
-  const { backup: _b, certificates, drills: _d, healthPort: _h, roleChangeHook: _r, ...rest } = base;
+  const {
+    backup: _b,
+    certificates,
+    drills: _d,
+    healthPort: _h,
+    roleChangeHook: _r,
+    notify: _n,
+    ...rest
+  } = base;
   const dataSiteList = dataSites(layout);
   const isUsed = (name: string): boolean => layout.sites.some((site) => site.name === name);
   return {

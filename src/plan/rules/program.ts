@@ -25,6 +25,11 @@ function claimRules(spec: PlanDocument["spec"], program: ProgramDocument): RuleV
       "an application with claims is checked by its pod's readiness probe",
     ],
     [spec.hooks, ["spec", "hooks"], "with claims, a hook would run as root on the node"],
+    [
+      spec.notify?.command,
+      ["spec", "notify", "command"],
+      "with claims, the command would run as root on the node",
+    ],
     [spec.backup?.repository, ["spec", "backup"], "the backup scheduler cannot read replicated claims"],
   ] as const;
   return [

@@ -10,7 +10,7 @@ import { dnsServerKeys } from "./dns-server.ts";
 import { dnsZoneKeys, targetsSchema } from "./dns-zone.ts";
 import { eastWestSchema, endpointSchema } from "./east-west.ts";
 import { kubernetesSchema } from "./kubernetes.ts";
-import { commandSchema } from "./notify.ts";
+import { commandSchema, notifySchema } from "./notify.ts";
 import { programSchema } from "./program.ts";
 import { ROUTING_OPTION_KEYS } from "./routing-policy.ts";
 import { duration, name, positiveDuration, text } from "./scalars.ts";
@@ -323,6 +323,7 @@ export const planDocumentSchema = z.strictObject({
     health: z.strictObject({ port }).optional(),
     probeFromSites: oneOf(["auto", "always", "never"]).optional(),
     hooks: z.strictObject({ onRoleChange: hook }).optional(),
+    notify: notifySchema.optional(),
     kubernetes: kubernetesSchema.optional(),
   }),
 });

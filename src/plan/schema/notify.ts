@@ -1,4 +1,4 @@
-// Defines the schema of `notify`, as the file of --notify has it.
+// Defines the schema of `notify`, which plans, rehearsal files and the files of --notify share.
 import * as z from "zod";
 import type { NotifySpec } from "../../core/notify/message.ts";
 import { expected } from "../../platform/yaml/expected.ts";

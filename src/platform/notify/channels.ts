@@ -8,7 +8,7 @@ import {
 import type { Clock } from "../runtime/clock.ts";
 import { readUserText } from "../runtime/files/files.ts";
 import { runUserCommand } from "./command.ts";
-import { callWebhook } from "./webhook.ts";
+import { callWebhook, type WebhookCall } from "./webhook.ts";
 
 export const CHANNELS = ["webhook", "command"] as const;
 export type Channel = (typeof CHANNELS)[number];
@@ -20,25 +20,38 @@ export interface DeliveryContext {
 }
 
 const TIMEOUT_MS = 10_000;
+/** A message may be waiting behind it. */
+const HEARTBEAT = { json: null, timeoutMs: 3_000, retryDelaysMs: [] };
 
 export const channelsOf = ({ webhookFile, command }: NotifySpec): Channel[] =>
   CHANNELS.filter((channel) => (channel === "webhook" ? webhookFile : command) !== undefined);
 
-/** The file is read each time, so that a new URL needs no restart. No failure quotes its content. */
-async function callUrlIn(
-  file: string,
-  body: object | null,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<string | null> {
-  let url: URL | null;
+/** Returns the reason if the file has no URL, without quoting it. It is read each time, so that a new URL needs no restart. */
+async function urlIn(file: string): Promise<URL | string> {
   try {
-    url = URL.parse(/^https?:\/\/\S+$/.exec((await readUserText(file)).trim())?.[0] ?? "");
+    const url = URL.parse(/^https?:\/\/\S+$/.exec((await readUserText(file)).trim())?.[0] ?? "");
+    return url ?? `${file} must hold one http or https URL, and nothing else`;
   } catch (cause) {
     return `${file} cannot be read (${(cause as NodeJS.ErrnoException).code ?? "it is not text"})`;
   }
-  if (url === null) return `${file} must hold one http or https URL, and nothing else`;
-  return await callWebhook({ url, json: body && JSON.stringify(body), timeoutMs: TIMEOUT_MS }, clock, signal);
+}
+
+async function callUrlIn(
+  file: string,
+  call: Omit<WebhookCall, "url">,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const url = await urlIn(file);
+  return typeof url === "string" ? url : await callWebhook({ ...call, url }, clock, signal);
+}
+
+/** Finds a URL file that is missing or invalid before a message needs it. */
+export async function urlFileFailure({ webhookFile, heartbeatFile }: NotifySpec): Promise<string | null> {
+  const urls = await Promise.all(
+    [webhookFile, heartbeatFile].filter((file) => file !== undefined).map(urlIn),
+  );
+  return urls.find((url) => typeof url === "string") ?? null;
 }
 
 /** Resolves to the reason of the failure, or to null. */
@@ -50,7 +63,12 @@ export function deliver(
 ): Promise<string | null> {
   const { webhookFile = "", format, command: argv = [] } = spec;
   if (channel === "webhook")
-    return callUrlIn(webhookFile, format === "slack" ? slackBody(message) : message, clock, signal);
+    return callUrlIn(
+      webhookFile,
+      { json: JSON.stringify(format === "slack" ? slackBody(message) : message), timeoutMs: TIMEOUT_MS },
+      clock,
+      signal,
+    );
   const env = {
     OUTLAST_TITLE: message.title,
     OUTLAST_MESSAGE_ID: message.id,
@@ -68,4 +86,4 @@ export const sendHeartbeat = async (
   { spec, clock }: DeliveryContext,
   signal: AbortSignal,
 ): Promise<string | null> =>
-  spec.heartbeatFile === undefined ? null : await callUrlIn(spec.heartbeatFile, null, clock, signal);
+  spec.heartbeatFile === undefined ? null : await callUrlIn(spec.heartbeatFile, HEARTBEAT, clock, signal);

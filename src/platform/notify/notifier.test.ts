@@ -45,6 +45,7 @@ async function setUp(t: TestContext, more: (directory: string) => Partial<Notify
     warnings,
     clock,
     directory: root.path,
+    advance: (ms: number) => void (nowMs += ms),
     problems: () => notifier.problems(),
     restart: async () => void (notifier = await open()),
     /** Observes the same thing every five seconds. */
@@ -161,5 +162,56 @@ test("a receiver that works again after days hears that a message was dropped, a
   receiver.status = 200;
   await pass(1_000, { problems: [DOWN] });
   assert.deepEqual(problems(), []);
-  assert.match(receiver.messages().at(-1).title, /was dropped/);
+  assert.match(titles(receiver.messages()).slice(-2).join(), /was dropped,shop: TARGET_UNAVAILABLE began/);
+});
+
+test("whichever of three sites is the sender, each change is told once, and again with its ID only if the sender was lost unheard", async (t) => {
+  const { receiver, clock, directory, advance } = await setUp(t);
+  const options = { spec: receiver.spec, name: "shop", timing: CONTINUOUS, clock, warn: () => undefined };
+  const sites = await Promise.all(
+    [0, 1, 2].map((site) => openNotifier({ ...options, stateFile: join(directory, `site${site}`) })),
+  );
+  async function pass(seconds: number, running: readonly number[], observation: Partial<Observation>) {
+    for (let second = 0; second < seconds; second += 1, advance(1_000)) {
+      const others = running.map((site) => sites[site]?.told() ?? {});
+      for (const site of running)
+        await sites[site]?.step({ problems: [], events: [], cost: "", ...observation }, signal, {
+          isSender: site === running[0],
+          others,
+        });
+    }
+  }
+  await pass(60, [0, 1, 2], { problems: [DOWN] });
+  await pass(60, [1, 2], { problems: [DOWN] });
+  await pass(60, [2], {});
+  await pass(60, [0, 1, 2], {});
+  assert.deepEqual(titles(receiver.messages()), [
+    "shop: TARGET_UNAVAILABLE began: db",
+    "shop: TARGET_UNAVAILABLE ended: db",
+  ]);
+  assert.ok(receiver.heartbeats <= 3);
+
+  const events = [{ id: "1", at: clock.wall(), what: "failover", cost: "none", remedy: "look" }];
+  await pass(1, [0, 1, 2], { events });
+  await pass(60, [1, 2], { events });
+  await pass(60, [0, 1, 2], { events });
+  const [first, ...again] = receiver.messages().slice(2);
+  assert.deepEqual(
+    again.map(({ id }) => id),
+    [first.id],
+  );
+});
+
+test("a URL file that is missing is a problem before any message needs it", async (t) => {
+  const { receiver, pass, problems } = await setUp(t, (root) => ({ webhookFile: join(root, "absent") }));
+  await pass(5);
+  assert.deepEqual([problems().map(({ code }) => code), receiver.heartbeats], [["NOTIFY_FAILED"], 0]);
+});
+
+test("a long message stays one chat post", async (t) => {
+  const { receiver, pass } = await setUp(t, () => ({ format: "slack" }));
+  await pass(20, {
+    problems: Array.from({ length: 12 }, (_, at) => ({ ...DOWN, what: "<".repeat(400), where: `db${at}` })),
+  });
+  assert.match(receiver.messages()[0].text, /^```\n[^`]{1,3900}\nmessage \w+\n```$/);
 });

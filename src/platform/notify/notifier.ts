@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import {
   changesSince,
+  mergeReported,
   nothingReported,
   type NotifyTiming,
   type Observation,
@@ -16,7 +17,14 @@ import { isHealthy, type Problem, warning } from "../../core/problem.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { errorMessage } from "../runtime/error-message.ts";
 import { makeDirectory, readText, writeFileAtomic } from "../runtime/files/files.ts";
-import { type Channel, channelsOf, deliver, type DeliveryContext, sendHeartbeat } from "./channels.ts";
+import {
+  type Channel,
+  channelsOf,
+  deliver,
+  type DeliveryContext,
+  sendHeartbeat,
+  urlFileFailure,
+} from "./channels.ts";
 
 export interface NotifierOptions extends DeliveryContext {
   readonly name: string;
@@ -24,9 +32,19 @@ export interface NotifierOptions extends DeliveryContext {
   readonly timing: NotifyTiming;
 }
 
+export type Told = Partial<Record<Channel, Reported>>;
+
+/** For one of several notifiers that observe the same thing. */
+export interface SharedNotifying {
+  readonly isSender: boolean;
+  /** What the others that respond have told. */
+  readonly others: readonly Told[];
+}
+
 export interface Notifier {
   /** Returns when the deliveries that are due have ended. */
-  step(observation: Observation, signal: AbortSignal): Promise<void>;
+  step(observation: Observation, signal: AbortSignal, shared?: SharedNotifying): Promise<void>;
+  told(): Told;
   /** Its own failures. */
   problems(): Problem[];
 }
@@ -45,6 +63,8 @@ const RETRY_MS = { first: 15_000, max: 900_000 };
 /** A message is then replaced with a short one, so that a receiver that refuses this one gets the later ones. */
 const UNDELIVERED_MAX_MS = 86_400_000;
 const HEARTBEAT_MS = 60_000;
+/** Soon enough that a single failure is no news. */
+const HEARTBEAT_RETRY_MS = 8_000;
 const REMEDY = "correct the notify setting or its receiver, and try it with 'outlast notify'";
 
 const digest = (value: unknown): string =>
@@ -93,12 +113,21 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
   const problems = (): Problem[] =>
     [...failures].map(([where, reason]) => ({ ...warning("NOTIFY_FAILED", reason, REMEDY), where }));
 
-  function prepare(each: (typeof channels)[number], observation: Observation): void {
+  /** A message that is still waiting is dropped if another notifier has taken over. Whatever has not been told then comes again. */
+  function adopt({ channel, state }: (typeof channels)[number], { isSender, others }: SharedNotifying): void {
+    const { serial } = state.reported;
+    state.reported = others.flatMap((told) => told[channel] ?? []).reduce(mergeReported, state.reported);
+    if (isSender && state.reported.serial === serial) return;
+    state.undelivered = null;
+    noteFailure(channel, null);
+  }
+
+  function prepare(each: (typeof channels)[number], observation: Observation, isSender: boolean): void {
     const { channel, state } = each;
     const all = [...observation.problems, ...problems().filter(({ where }) => where !== channel)];
     each.sightings = sight(each.sightings, { ...observation, problems: all }, state.reported, wallMs());
     const changes =
-      state.undelivered === null
+      isSender && state.undelivered === null
         ? changesSince(state.reported, each.sightings, observation.events, timing)
         : null;
     if (changes === null) return;
@@ -110,8 +139,7 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
       isHealthy: isHealthy(all),
       cost: observation.cost,
     };
-    if (Object.values(news).flat().length === 0) state.reported = reported;
-    else state.undelivered = { message: notification({ ...parts, ...news }), reported };
+    state.undelivered = { message: notification({ ...parts, ...news }), reported };
   }
 
   async function send(
@@ -134,7 +162,7 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
         },
       ];
       state.undelivered = {
-        reported,
+        reported: { ...reported, problems: state.reported.problems },
         message: notification({ ...about, name, isHealthy: null, events, began: [], ended: [] }),
       };
     }
@@ -145,18 +173,26 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
 
   return {
     problems,
-    async step(observation, signal) {
+    told: () => Object.fromEntries(channels.map(({ channel, state }) => [channel, state.reported])),
+    async step(observation, signal, shared = { isSender: true, others: [] }) {
+      for (const each of channels) adopt(each, shared);
+      if (!shared.isSender) noteFailure("heartbeat", null);
+      noteFailure("URL file", await urlFileFailure(spec));
       const sendAll = () => Promise.all(channels.map((each) => send(each, signal)));
       await sendAll();
-      for (const each of channels) prepare(each, observation);
+      for (const each of channels) prepare(each, observation, shared.isSender);
       await save();
       await sendAll();
       await save();
       const isWell =
-        isHealthy(observation.problems) === true && problems().every(({ where }) => where === "heartbeat");
+        shared.isSender &&
+        observation.keepsReported !== true &&
+        isHealthy(observation.problems) === true &&
+        problems().every(({ where }) => where === "heartbeat");
       if (!isWell || clock.nowMs() < heartbeatDueMs || signal.aborted) return;
-      heartbeatDueMs = clock.nowMs() + HEARTBEAT_MS;
+      const startMs = clock.nowMs();
       noteFailure("heartbeat", await sendHeartbeat(options, signal));
+      heartbeatDueMs = startMs + (failures.has("heartbeat") ? HEARTBEAT_RETRY_MS : HEARTBEAT_MS);
     },
   };
 }
@@ -164,12 +200,12 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
 /** Observes at the interval until the signal aborts. `observe` returns null while there is nothing to go by. */
 export async function keepNotifying(
   notifier: Notifier,
-  observe: () => Observation | null,
+  observe: () => Promise<Observation | null> | Observation | null,
   { intervalMs, clock }: Pick<DeliveryContext, "clock"> & { readonly intervalMs: number },
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    const observation = observe();
+    const observation = await observe();
     if (observation !== null && !signal.aborted) await notifier.step(observation, signal);
     await clock.sleep(intervalMs, signal);
   }

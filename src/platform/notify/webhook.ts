@@ -1,5 +1,5 @@
 // Calls a webhook, with a bounded number of attempts. It follows no redirect.
-import { jsonPost, requestStatus } from "../protocols/http/request.ts";
+import { DEFAULT_HEADERS, jsonPost, requestStatus } from "../protocols/http/request.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { withTimeout } from "../runtime/with-timeout.ts";
 
@@ -8,14 +8,18 @@ export interface WebhookCall {
   /** The body of a POST. Null makes it a GET. */
   readonly json: string | null;
   readonly timeoutMs: number;
+  readonly retryDelaysMs?: readonly number[];
 }
 
 const RETRY_DELAYS_MS = [1_000, 2_000];
 
 async function attempt({ url, json, timeoutMs }: WebhookCall, signal: AbortSignal) {
   try {
-    // The connection is not reused and never presents the site's certificate.
-    const code = await requestStatus(url, { ...(json === null ? {} : jsonPost(json)), agent: false, signal });
+    // Node's default agent can use a proxy, and never presents the site's certificate.
+    const code = await requestStatus(url, {
+      ...(json === null ? { headers: DEFAULT_HEADERS } : jsonPost(json, DEFAULT_HEADERS)),
+      signal,
+    });
     if (code >= 200 && code < 300) return null;
     return { reason: `HTTP ${code}`, isTransient: code >= 500 || code === 408 || code === 429 };
   } catch (cause) {
@@ -36,7 +40,7 @@ export async function callWebhook(
   for (let attempts = 1; ; attempts += 1) {
     const failure = await withTimeout(call.timeoutMs, signal, (bounded) => attempt(call, bounded));
     if (failure === null) return null;
-    const delayMs = RETRY_DELAYS_MS[attempts - 1];
+    const delayMs = (call.retryDelaysMs ?? RETRY_DELAYS_MS)[attempts - 1];
     if (!failure.isTransient || delayMs === undefined || signal.aborted)
       return `${call.json === null ? "GET" : "POST"} to ${call.url.origin}: ${failure.reason} (attempt ${attempts})`;
     await clock.sleep(delayMs, signal);

@@ -269,6 +269,7 @@ export const LOW_MEMORY_FLAGS: Readonly<Record<string, readonly string[]>> = {
   member: MOSTLY_IDLE,
   eastwest: MOSTLY_IDLE,
   keeper: MOSTLY_IDLE,
+  "site-notifier": MOSTLY_IDLE,
   balancer: SMALL_HEAP,
   "application-backups": SMALL_HEAP,
   ledger: SMALL_HEAP,

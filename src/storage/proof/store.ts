@@ -57,7 +57,8 @@ async function namesIn(root: string, only: string | null): Promise<string[]> {
       (only ?? name) === name &&
       name !== "lost+found" &&
       !name.startsWith(".") &&
-      (await stat(join(root, name))).isDirectory()
+      // An entry that cannot be examined fails when it is listed.
+      (await stat(join(root, name)).catch(ifMissingOrForbidden(null)))?.isDirectory() !== false
     )
       names.push(name);
   return names;

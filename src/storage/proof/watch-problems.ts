@@ -31,13 +31,21 @@ export const outageProblem = (since: string, lastError?: string): Problem =>
 
 function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
   const { observed, start, end } = day;
+  const [reason] = day.result.reasons;
   if (isSilent(day, nowMs))
     return unverified(
       "WATCH_SILENT",
-      `it has reported nothing since ${end ?? start}`,
+      `it has reported nothing since ${end ?? start}${reason === undefined ? "" : `, when it had the problem ${reason.code}`}`,
       "check its host and its service; if it is no longer wanted, run 'outlast watch clean'",
     );
-  return observed.outageSince === null ? null : outageProblem(observed.outageSince);
+  if (observed.outageSince !== null) return outageProblem(observed.outageSince);
+  return reason === undefined
+    ? null
+    : unverified(
+        "CHECK_FAILED",
+        `it cannot do all of its work (${reason.code}): ${reason.message}`,
+        "read the watcher's log",
+      );
 }
 
 function incidentProblem({ objectives, result, start }: ProofRecord, nowMs: number): Problem | null {

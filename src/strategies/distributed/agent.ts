@@ -51,6 +51,8 @@ export interface DistributedAgentOptions {
   readonly unsafeClockSkewMs?: number;
   readonly unsafeNoHints?: boolean;
   readonly drills?: AgentDrillOptions | undefined;
+  /** What the site's notifier has told, or null if none is running. */
+  readonly told?: (() => object | null) | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -104,6 +106,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
       peerRestarted: onPeerRestart,
       recordProbes: (...report) => receiveProbeReport(...report),
       drills: options.drills,
+      told: options.told,
       ...(engine.kind === "etcd" && { securing }),
     }),
   );

@@ -40,6 +40,7 @@ import { type PlanFile, removedError, type RunningPlan } from "../../failover/ag
 import { startSuccessiveAgents } from "../../failover/agent/plan/successive-agents.ts";
 import type { SiteAgentOptions } from "../contract.ts";
 import { supportsApply } from "../supports-apply.ts";
+import { type SiteNotifier, startSiteNotifier } from "./site-notifier.ts";
 
 export interface AgentSettings extends CertificatesOption {
   readonly file: string;
@@ -123,12 +124,14 @@ async function runUntilStopped(
   const planAtSite = () => withSiteLedgerPassword(planFile.current().plan, resolve(options.data));
   const plan = await planAtSite();
   const followed = followsAppliedPlans(plan, options) ? planFile : undefined;
+  let notifier = null as SiteNotifier | null;
+  const told = () => notifier?.told() ?? null;
   await using agents = await startSuccessiveAgents(
     async (predecessor) =>
       await startSite(
         options,
         await planAtSite(),
-        { planFile: followed, predecessor, isAddedSite },
+        { planFile: followed, predecessor, isAddedSite, told },
         log,
         signal,
       ),
@@ -165,6 +168,19 @@ async function runUntilStopped(
   const watchHostNames = () => planFile.current().watch((found) => problems.report("host names", found));
   let hostNames = await watchHostNames();
   integrations.defer(async () => await hostNames[Symbol.asyncDispose]());
+  const notify = ({ plan: current } = planFile.current()) =>
+    current.notify === undefined
+      ? null
+      : startSiteNotifier({
+          ...options,
+          plan: current,
+          stateFile: resolve(options.data, "notifications.json"),
+          problems,
+          clock,
+          log,
+        });
+  notifier = notify();
+  integrations.defer(async () => await notifier?.[Symbol.asyncDispose]());
   logStarted(log);
   await manager.ready();
   const ended = await agents.run(whenAborted(signal), async () => {
@@ -172,6 +188,8 @@ async function runUntilStopped(
     reported.delete("host names");
     for (const [source, found] of reported) problems.report(source, found);
     hostNames = await watchHostNames();
+    await notifier?.[Symbol.asyncDispose]();
+    notifier = notify();
   });
   if (ended === "interrupted" && options.switchoverOnStop === true && isFailoverSite)
     await failoverAgent().switchOverOnStop();
@@ -207,7 +225,7 @@ function recordFailovers(
 async function startSite(
   options: AgentSettings,
   plan: Plan,
-  succession: Pick<SiteAgentOptions, "planFile" | "predecessor" | "isAddedSite">,
+  succession: Pick<SiteAgentOptions, "planFile" | "predecessor" | "isAddedSite" | "told">,
   log: Log,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {

@@ -38,7 +38,7 @@ export function rehearsalProofSubject(
   { metadata: { name }, spec }: RehearsalDocument,
   file: string,
 ): ProofSubject | null {
-  const { proof, ...written } = spec;
+  const { proof, notify: _, ...written } = spec;
   const settings = {
     ...written,
     databases: spec.databases.map((entry) => withAbsoluteSource(entry, file)),

@@ -4,6 +4,9 @@ import { type ProofFacts, proofRecord, reasonOfCode } from "../../storage/proof/
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import { largestFirst, totalRows } from "../rehearsal/inventory/compare.ts";
 import type { RehearsalResult, SourceResult } from "../rehearsal/result.ts";
+import type { Observation } from "../../core/notify/changes.ts";
+import { failing, unverified } from "../../core/problem.ts";
+import { formatLongDuration } from "../../core/text/quantities.ts";
 
 export const rehearsalScope = ({ name }: ProofSubject): ProofRecord["scope"] => ({
   name,
@@ -54,7 +57,12 @@ const reasonOf = ({ code, cause }: RehearsalResult["status"]["problems"][number]
     : reasonOfCode(code);
 
 /** An untested backup is recorded as a run that could not begin, so that it counts neither as a failure nor as a run that was due. */
-function resultOf({ outcome, rtoMs, rpoMs, problems }: RehearsalResult["status"]): ProofFacts["result"] {
+export function rehearsalOutcome({
+  outcome,
+  rtoMs,
+  rpoMs,
+  problems,
+}: RehearsalResult["status"]): ProofFacts["result"] {
   const isUntested = outcome === "untested";
   const reasons = [...(isUntested ? [reasonOfCode("HOST_CANNOT_TEST")] : []), ...problems.map(reasonOf)];
   return {
@@ -89,7 +97,7 @@ export const rehearsalProof = (
       measured: measuredMs,
       met,
     })),
-    result: resultOf(status),
+    result: rehearsalOutcome(status),
     checks: [
       ...status.sources.map(({ name, isRestored }) => ({
         name: `${name} is restored`,
@@ -118,3 +126,31 @@ export const unfinishedRehearsalProof = (
     scope: rehearsalScope(subject),
     versions: { engines: [], configuration: subject.configuration },
   });
+
+/** What a notification says of a run. It has only the reasons of its record, which quote no row. */
+export function rehearsalObservation({
+  outcome,
+  reasons = [],
+  rtoMs = null,
+  rpoMs = null,
+}: ProofFacts["result"]): Observation {
+  const why = reasons.map(({ message }) => message).join(" ");
+  const remedy = "read the rehearsal's report or log, remove the cause, and run it again";
+  if (outcome === "passed")
+    return {
+      problems: [],
+      events: [],
+      cost: `the backup was restored in ${formatLongDuration(rtoMs)}, with data that was ${formatLongDuration(rpoMs)} old`,
+    };
+  const problem =
+    outcome === "failed"
+      ? failing("PROOF_FAILED", `the rehearsal failed: ${why}`, remedy)
+      : unverified("PROOF_INCONCLUSIVE", `the rehearsal has no verdict: ${why}`, remedy);
+  // Only a pass ends a failure.
+  return {
+    problems: [problem],
+    events: [],
+    cost: "a recovery from this backup may not work",
+    keepsReported: true,
+  };
+}

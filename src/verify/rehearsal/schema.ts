@@ -7,6 +7,7 @@ import { name, positiveDuration, text } from "../../plan/schema/scalars.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 import { integer, oneOf } from "../../platform/yaml/scalars.ts";
 import { rehearsalProofSchema } from "../../plan/schema/proof.ts";
+import { notifySchema } from "../../plan/schema/notify.ts";
 
 const SOURCES_MAX = 32;
 const ITEMS_MAX = 200;
@@ -124,6 +125,7 @@ export const rehearsalSchema = z.strictObject({
       .strictObject({ rto: positiveDuration("15m").optional(), rpo: positiveDuration("1h").optional() })
       .default({}),
     proof: rehearsalProofSchema.optional(),
+    notify: notifySchema.optional(),
   }),
 });
 

@@ -6,6 +6,7 @@ import { proofRecord, reasonOfCode } from "../../storage/proof/record.ts";
 import { proofId } from "../../storage/proof/schedules.ts";
 import type { DrillObjectives } from "../sites/contract.ts";
 import { type ObservedDay, type Outage, resolutionMs, type WatchState } from "./state.ts";
+import type { Problem } from "../../core/problem.ts";
 
 export interface WatchSubject {
   readonly name: string;
@@ -97,6 +98,7 @@ export function dayRecord(
   state: WatchState,
   day: ObservedDay,
   isLast: boolean,
+  ownProblems: readonly Problem[] = [],
 ): ProofRecord {
   const { outage } = state;
   const record = proofRecord({
@@ -105,7 +107,7 @@ export function dayRecord(
     start: timeOf(day.fromMs),
     end: timeOf(day.toMs),
     objectives: limitsOf(subject),
-    result: { outcome: "completed" },
+    result: { outcome: "completed", reasons: ownProblems.map(({ code }) => reasonOfCode(code)) },
   });
   return {
     ...record,

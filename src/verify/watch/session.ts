@@ -76,8 +76,8 @@ async function openSession(request: WatchRequest, stack: AsyncDisposableStack) {
   return {
     directory,
     stored,
-    /** It does not depend on the state, so that the runs are found even if that is lost. */
-    prefix: stored?.prefix ?? `w${digestOf([name, hostname()]).slice(-6)}`,
+    /** The runs are found even if the state is lost, and those of a watcher with another state directory are left alone. */
+    prefix: stored?.prefix ?? `w${digestOf([hostname(), directory]).slice(-6)}`,
     subject: { ...request, runBy: { host: hostname(), user: userInfo().username } },
     async openRun(run: string) {
       const target = await openTarget(url, run, application);
@@ -101,7 +101,8 @@ async function openSession(request: WatchRequest, stack: AsyncDisposableStack) {
 /** A first start needs a target that works. A later one does not, because it may fall into an outage. */
 export async function openWatch(request: WatchRequest, stack: AsyncDisposableStack, signal: AbortSignal) {
   const { stored, prefix, subject, openRun, saveState, storeRecords } = await openSession(request, stack);
-  const { log, deadlineMs } = request;
+  const { log, deadlineMs, objectives } = request;
+  const settings = { deadlineMs, objectives };
   const startMs = Date.parse(clock.wall());
   const run = { name: runName(prefix, startMs), startMs, acknowledged: [] };
   await using target = await openRun(run.name);
@@ -136,13 +137,14 @@ export async function openWatch(request: WatchRequest, stack: AsyncDisposableSta
       prefix,
       target: target.displayUrl,
       product,
+      settings,
       runs: [run],
       ...empty,
     } as const;
     await saveState(state);
     return state;
   }
-  const state = stored ?? (await begin());
+  const state = stored === null ? await begin() : { ...stored, settings };
   log(
     `watching ${target.displayUrl} with one write a second; outages are measured to ${resolutionMs(deadlineMs) / 1_000} s`,
   );
@@ -165,8 +167,9 @@ export async function cleanWatch(request: WatchRequest, signal: AbortSignal): Pr
   );
   if (stored !== null) {
     const { incidents, outage, days } = stored;
-    const open = outage === null ? [] : [incidentRecord(subject, stored, outage, false)];
-    await storeRecords([...incidents, ...open, ...days.map((day) => dayRecord(subject, stored, day, true))]);
+    const watched = { ...subject, ...stored.settings };
+    const open = outage === null ? [] : [incidentRecord(watched, stored, outage, false)];
+    await storeRecords([...incidents, ...open, ...days.map((day) => dayRecord(watched, stored, day, true))]);
     // The state goes first: a watcher that found it without its runs would report their writes as lost.
     await removeTree(directory);
   }

@@ -40,6 +40,14 @@ export const watchStateSchema = z.object({
   prefix: z.string(),
   target: z.string(),
   product: z.string(),
+  /** Those of the latest start, for `watch clean`. */
+  settings: z.object({
+    deadlineMs: z.number(),
+    objectives: z.object({
+      recoveryTimeMs: z.number().nullable(),
+      loss: z.object({ unit: z.enum(["ms", "writes"]), most: z.number() }).nullable(),
+    }),
+  }),
   /** The last one receives the writes. An earlier one waits to be read back and removed. */
   runs: z
     .array(z.object({ name: z.string(), startMs: z.number(), acknowledged: rangesSchema }).readonly())
@@ -100,8 +108,7 @@ function withObserved(
   observedMs: number,
 ): WatchState["days"] {
   const last = days.at(-1);
-  // After the clock was set back, the later day goes on, so that no day's record is replaced.
-  const isSameDay = last !== undefined && dayOf(startMs) <= dayOf(last.fromMs);
+  const isSameDay = last !== undefined && dayOf(startMs) === dayOf(last.fromMs);
   const day = isSameDay ? last : { fromMs: startMs, toMs: startMs, availableMs: 0, unavailableMs: 0 };
   const field = errorCode === null ? "availableMs" : "unavailableMs";
   return [

@@ -1,7 +1,7 @@
 // Watches a target. One loop writes to it every second. Another reads back, begins and removes runs, and a third stores the records, so that
 // neither a slow database nor a slow records location delays a probe.
 import type { ProofRecord } from "../../core/api/proof-record.ts";
-import type { Observation } from "../../core/notify/changes.ts";
+import { EVENTS_MAX, type Observation } from "../../core/notify/changes.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { type Problem, problemFromFailure, unverified } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
@@ -53,7 +53,6 @@ const RETRY_MS = 60_000;
 const READ_BACK_MAX_MS = 600_000;
 /** A probe that fails later than this after its deadline shows a stall of the watcher, which would make any target miss it. */
 const LATE_MS = 250;
-const EVENTS_MAX = 10;
 const DAYS_MAX = 400;
 
 export const runName = (prefix: string, wallMs: number): string =>
@@ -91,7 +90,8 @@ export function createWatcher(options: WatcherOptions) {
     const run = currentRun();
     const target = await targets.of(run.name);
     const startMs = wallMs();
-    if (problems.has("runs") && startMs - run.startMs > RUN_MAX_MS && state.outage === null) return;
+    const isStuck = problems.has("runs") || problems.has("state");
+    if (isStuck && startMs - run.startMs > RUN_MAX_MS && state.outage === null) return;
     const second = Math.max(state.lastSecond + 1, Math.floor(startMs / 1_000));
     state = { ...state, lastSecond: second };
     const outcome = await withTimeout(deadlineMs, signal, (bounded) =>
@@ -164,7 +164,7 @@ export function createWatcher(options: WatcherOptions) {
     if (state.runs.length === 1) return isDue ? await beginRun(signal) : report("runs", null);
     if (ageMs < OVERLAP_MS) return;
     const isReadBack = await readBack(signal, state.runs.slice(0, -1));
-    if ((!isReadBack && ageMs < OVERLAP_MS + READ_BACK_MAX_MS) || state.outage !== null) return;
+    if (!isReadBack && ageMs < OVERLAP_MS + READ_BACK_MAX_MS) return;
     // A run that is removed but still listed here would count as lost.
     const earlier = state.runs.slice(0, -1);
     state = { ...state, runs: [currentRun()] };
@@ -210,26 +210,28 @@ export function createWatcher(options: WatcherOptions) {
   }
 
   async function maintain(signal: AbortSignal): Promise<void> {
-    if (isFailing()) await replaceMissingRun(signal);
-    else if (state.outage !== null) await closeOutage(signal);
-    else if (clock.nowMs() >= dueMs.runs) {
+    await (isFailing() ? replaceMissingRun(signal) : closeOutage(signal));
+    // An outage can stay open for days if a write fails every few seconds.
+    if (!isFailing() && clock.nowMs() >= dueMs.runs) {
       dueMs.runs = clock.nowMs() + RETRY_MS;
-      const { uncheckedGapMs } = state;
-      const isReadBack = (uncheckedGapMs === null && !problems.has("read-back")) || (await readBack(signal));
-      if (uncheckedGapMs === null) await rotateRuns(signal);
-      else if (
-        (isReadBack || wallMs() - uncheckedGapMs >= READ_BACK_MAX_MS) &&
-        state.uncheckedGapMs === uncheckedGapMs
-      )
-        state = { ...state, uncheckedGapMs: null };
+      if (state.outage === null) await checkGap(signal);
+      if (state.outage !== null || state.uncheckedGapMs === null) await rotateRuns(signal);
     }
     await save();
+  }
+
+  async function checkGap(signal: AbortSignal): Promise<void> {
+    const { uncheckedGapMs } = state;
+    if (uncheckedGapMs === null && !problems.has("read-back")) return;
+    const isOver = (await readBack(signal)) || wallMs() - (uncheckedGapMs ?? 0) >= READ_BACK_MAX_MS;
+    if (isOver && state.uncheckedGapMs === uncheckedGapMs) state = { ...state, uncheckedGapMs: null };
   }
 
   async function storeRecords(): Promise<void> {
     const { days, incidents } = state;
     dueMs.days = clock.nowMs() + WATCH_RECORD_INTERVAL_MS;
-    const records = [...incidents, ...days.map((day) => dayRecord(options, state, day, false))];
+    const own = [...problems].flatMap(([source, problem]) => (source === "records" ? [] : problem));
+    const records = [...incidents, ...days.map((day) => dayRecord(options, state, day, false, own))];
     const isStored = await attempt("records", options.storeRecords(records));
     if (!isStored) dueMs.days = clock.nowMs() + RETRY_MS;
     state = {

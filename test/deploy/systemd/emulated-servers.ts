@@ -21,7 +21,7 @@ const BOOT_TIMEOUT_MS = 120_000;
 /** Longer than the agent's TimeoutStopSec. */
 const SHUTDOWN_TIMEOUT_MS = 240_000;
 /** The address from which the test process reaches the servers. */
-const CLIENT_ADDRESS = "192.0.2.30";
+export const CLIENT_ADDRESS = "192.0.2.30";
 
 /** Disposing of a server is a power loss: every process is killed, and no peer is notified. */
 export interface EmulatedServer extends AsyncDisposable {

@@ -1,6 +1,6 @@
 // The overview of a records location: what it remembers, and what it tells.
 import assert from "node:assert/strict";
-import { mkdir, mkdtempDisposable, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -125,5 +125,19 @@ test("an incident whose loss is unknown is not shown as healthy for a week", () 
   assert.deepEqual(
     [stateAfter(1, 0), stateAfter(1, null), stateAfter(8, null)],
     ["healthy", "warning", "healthy"],
+  );
+});
+
+test("an entry that cannot be listed hides no other name", async (t) => {
+  const { root, location, store } = await setUp(t);
+  await store(exampleProof(at(Date.now() - 1_000)));
+  await symlink("/nowhere", join(location.path, "dangling"));
+  const rows = overviewRows(location, await overviewReader(location, root)(Date.now(), signal), Date.now());
+  assert.deepEqual(
+    rows.map(({ name, state }) => [name, state]),
+    [
+      ["dangling", "unknown"],
+      ["shop", "healthy"],
+    ],
   );
 });

@@ -4,6 +4,7 @@ import { readFile, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { startWebhookReceiver } from "../../support/webhook-receiver.ts";
 import { provisionEngine } from "./damage/source.ts";
 import { checkOutcomes, createRehearsalRig, type RehearsalRig } from "./rig.ts";
 
@@ -136,4 +137,22 @@ test("a collation that only the application has is no failure of the backup", as
   const { code, all } = await rig.run(["collation.db"]);
   assert.equal(code, 3, all);
   assert.match(all, /no such collation sequence: french/);
+});
+
+test("a rehearsal that fails is told once, without its rows, and so is its next pass", async () => {
+  await using receiver = await startWebhookReceiver(rig.root);
+  await sqlite("told.db", SHOP);
+  const rehearse = (sql: string) =>
+    rig.rehearse({
+      databases: [{ name: "shop", from: "told.db" }],
+      checks: [{ name: "check", sql }],
+      notify: receiver.spec,
+    });
+  const failing = "shop: select json(name) from customers";
+  for (const sql of ["shop: select 1", failing, failing, "shop: select 1"]) await rehearse(sql);
+  assert.deepEqual(
+    [receiver.messages().map(({ title }) => title.split(": ")[1]), receiver.heartbeats],
+    [["PROOF_FAILED began", "PROOF_FAILED ended"], 2],
+  );
+  assert.doesNotMatch(receiver.bodies.join(), /private-/);
 });

@@ -11,6 +11,11 @@ import { clockOn, startVirtualTime } from "../../support/virtual-time.ts";
 
 export const START_MS = Date.parse("2027-01-01T23:00:00Z");
 
+const settings = {
+  objectives: { recoveryTimeMs: 30_000, loss: { unit: "writes", most: 0 } },
+  deadlineMs: 1_000,
+} as const;
+
 export function simulateWatch() {
   const clock = clockOn(startVirtualTime(), START_MS);
   const database = {
@@ -60,6 +65,7 @@ export function simulateWatch() {
     prefix: "w",
     target: "db",
     product: "memory",
+    settings,
     runs: [{ name: "wfirst", startMs: START_MS, acknowledged: [] }],
     ...empty,
   };
@@ -67,6 +73,7 @@ export function simulateWatch() {
     clock,
     database,
     saved: () => saved,
+    forgetRecords: () => records.clear(),
     records: (type: ProofRecord["type"]) => [...records.values()].filter((record) => record.type === type),
     /** Removes the latest rows, as an asynchronous failover does. */
     lose: (count: number) => [...database.runs.values()].at(-1)?.splice(-count).length ?? 0,
@@ -76,8 +83,7 @@ export function simulateWatch() {
         const kill = new AbortController();
         const watcher = createWatcher({
           name: "shop",
-          objectives: { recoveryTimeMs: 30_000, loss: { unit: "writes", most: 0 } },
-          deadlineMs: 1_000,
+          ...settings,
           runBy: { host: "here", user: "watcher" },
           state: watchStateSchema.parse(JSON.parse(JSON.stringify(saved))),
           openRun,

@@ -84,6 +84,7 @@ test("an outage with lost writes is told, reported and shown, also by a watcher 
     [report.incidents.length, report.watches.length, report.summary.runs.user.measured],
     [1, 1, 1],
   );
+  assert.equal(report.watches[0].objectives.length, 2);
   assert.doesNotMatch(JSON.stringify(report) + receiver.bodies.join(), /horse/);
   const [row] = JSON.parse((await outlast("status", "--records", records, "-o", "json")).stdout).status.items;
   assert.deepEqual(

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { watchedAvailability } from "../../../src/verify/audit/availability.ts";
 import { simulateWatch, START_MS } from "./simulated-watch.ts";
+import { watchProblems } from "../../../src/storage/proof/watch-problems.ts";
 
 const HOUR_MS = 3_600_000;
 const near = (actual: number | null | undefined, expected: number, marginMs: number, label = "") =>
@@ -141,6 +142,10 @@ test("while nothing can be read back, outages stay apart, their loss is unknown,
     ],
   );
   assert.ok([...database.runs.values()].flat().length < 5_000);
+  assert.deepEqual(
+    watchProblems(records("watch"), Date.parse(clock.wall())).map(({ severity }) => severity),
+    ["unknown"],
+  );
 });
 
 test("a target that forgets its data but goes on accepting writes loses only the earlier ones, once", async () => {
@@ -153,4 +158,17 @@ test("a target that forgets its data but goes on accepting writes loses only the
   const [{ limitations } = assert.fail(), ...others] = records("incident");
   assert.deepEqual(others, []);
   assert.match(String(limitations), /101 writes are known to be lost/);
+});
+
+test("a target that fails every few seconds for hours keeps its rows bounded", async () => {
+  const { clock, database, watchDuring } = simulateWatch();
+  await watchDuring(async () => {
+    for (let passedMs = 0; passedMs < 7 * HOUR_MS; passedMs += 7_000) {
+      await clock.sleep(6_000);
+      database.isUp = false;
+      await clock.sleep(1_000);
+      database.isUp = true;
+    }
+  });
+  assert.ok([...database.runs.values()].flat().length < 5_000);
 });

@@ -43,12 +43,14 @@ import { collect, numberBetween } from "../../options/parsers.ts";
 import {
   allowAnonymousOption,
   exporterSiteOption,
+  notifyOption,
   outputOption,
   searchTimeoutOption,
 } from "../../options/shared.ts";
 import { expireClusterBackups, takeBackupNow, verifyBackups } from "../../../storage/backup/on-demand.ts";
 
 interface NowOptions extends RepositoryOptions {
+  readonly notify?: string;
   readonly name?: string;
   readonly expendable?: readonly string[];
 }
@@ -105,11 +107,14 @@ const intervalOrNever = (text: string): number | "never" => (text === "never" ? 
 
 async function run(
   address: string | undefined,
-  options: RepositoryOptions & ScheduleOverrides,
+  options: RepositoryOptions & ScheduleOverrides & { readonly notify?: string },
 ): Promise<void> {
   const manager = serviceManager();
   const signal = interruptSignal();
-  await runBackupSchedulers(address, options, await selectBackups(options), manager, signal);
+  const selection = await selectBackups(options);
+  const schedule = () => runBackupSchedulers(address, options, selection, manager, signal);
+  if (options.notify === undefined) return await schedule();
+  await (await import("./notifications.ts")).whileNotifying(options.notify, selection, options, schedule);
 }
 
 async function list(options: ListOptions): Promise<void> {
@@ -223,9 +228,13 @@ export function build(): Command {
     .addArgument(address())
     .option("--name <name>", "label for this backup, such as before-migration")
     .addOption(expendableOption())
+    .addOption(notifyOption())
     .action(async (url: string | undefined, options: NowOptions) => {
       const name = options.name === undefined ? null : validBackupName(options.name, "--name");
-      await takeBackupNow(await selectBackups(options), url, name, options.expendable);
+      const selection = await selectBackups(options);
+      const backUp = () => takeBackupNow(selection, url, name, options.expendable);
+      if (options.notify === undefined) return await backUp();
+      await (await import("./notifications.ts")).notifyingOutcome(options.notify, selection, backUp);
     });
   add("run", "Archive WAL or binlogs continuously, and take base backups on a schedule")
     .addArgument(address())
@@ -269,6 +278,7 @@ export function build(): Command {
       "--work-dir <directory>",
       "directory for WAL that is waiting to be archived, and for restore tests",
     )
+    .addOption(notifyOption())
     // The systemd units that 0.1.0 installed pass --folder until `outlast install` rewrites them.
     .addOption(new Option("--folder <directory>").hideHelp())
     .on("option:folder", function (this: Command, directory: string) {

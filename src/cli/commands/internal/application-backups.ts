@@ -7,6 +7,39 @@ import type { JobInput } from "../../../deploy/kubernetes/application-backups/jo
 import { interruptSignal, persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { withApiServerOptions, withApiServerUrl } from "../../options/api-server.ts";
 import type { ApplicationDrill } from "../../../deploy/kubernetes/application-backups/drill/start.ts";
+import type { Notifier } from "../../../platform/notify/notifier.ts";
+import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { readText } from "../../../platform/runtime/files/files.ts";
+import { printProgress } from "../../../platform/runtime/print.ts";
+
+const NOTIFY_POLL_MS = 5_000;
+
+/** The file is a key of an optional Secret, which may be created, changed or deleted at any time. */
+const notifyAsIn =
+  (file: string): NonNullable<BackupControllerOptions["notify"]> =>
+  async (observe, signal) => {
+    const { notifierOf } = await import("../../options/notify.ts");
+    const { CONTINUOUS } = await import("../../../platform/notify/notifier.ts");
+    let [text, notifier]: [string | null, Notifier | null] = [null, null];
+    for (; !signal.aborted; await clock.sleep(NOTIFY_POLL_MS, signal)) {
+      try {
+        const current = await readText(file);
+        if (current !== text) {
+          [text, notifier] = [current, null];
+          if (current !== null)
+            notifier = await notifierOf(file, {
+              name: "application backups",
+              of: "cluster",
+              timing: CONTINUOUS,
+            });
+        }
+      } catch (cause) {
+        printProgress(`warning: NOTIFY_FAILED ${errorMessage(cause)}`);
+      }
+      await notifier?.step(observe(), signal);
+    }
+  };
 
 export function build(): Command {
   const controller = withApiServerOptions(
@@ -14,12 +47,21 @@ export function build(): Command {
   )
     .requiredOption("--image <image>", "the image of the Jobs")
     .option("--listen <address>", "serve Prometheus metrics on ADDRESS:PORT", "127.0.0.1:7441")
-    .action(async (options: BackupControllerOptions) => {
-      const { runBackupController } = await import(
-        "../../../deploy/kubernetes/application-backups/controller.ts"
-      );
-      await runBackupController(withApiServerUrl(options), interruptSignal());
-    });
+    .option("--notify <file>", "send notifications as this file says, once it exists")
+    .action(
+      async ({
+        notify: file,
+        ...options
+      }: Omit<BackupControllerOptions, "notify"> & { readonly notify?: string }) => {
+        const { runBackupController } = await import(
+          "../../../deploy/kubernetes/application-backups/controller.ts"
+        );
+        await runBackupController(
+          { ...withApiServerUrl(options), ...(file === undefined ? {} : { notify: notifyAsIn(file) }) },
+          interruptSignal(),
+        );
+      },
+    );
   const job = new Command("job")
     .description("Perform one task in a Job's pod")
     .argument("<task>", "the task, as the controller encodes it")

@@ -49,6 +49,6 @@ async function sendTest({ file }: { readonly file: string }): Promise<void> {
 export function build(): Command {
   return new Command("notify")
     .description("Send a test message to each receiver of a notify setting, and call its heartbeat URL")
-    .requiredOption("-f, --file <file>", "file with a notify setting")
+    .requiredOption("-f, --file <file>", "plan, rehearsal file, or file with only a notify setting")
     .action(sendTest);
 }

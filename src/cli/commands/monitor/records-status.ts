@@ -26,7 +26,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { parseRecordsLocation } from "../../../storage/proof/location.ts";
 import { readProofs } from "../../../storage/proof/store.ts";
 import { historyPage, overviewPage } from "../../../verify/overview/page.ts";
-import { overviewReader } from "../../../verify/overview/read.ts";
+import { isUnlisted, overviewReader } from "../../../verify/overview/read.ts";
 import {
   describeStates,
   type OverviewRow,
@@ -68,16 +68,17 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
   });
   const readNames = overviewReader(location, defaultCacheDirectory());
   let current = { at: clock.wall(), rows: [] as readonly OverviewRow[], failure: null as Problem | null };
+  let hasUnlisted = false;
 
   /** After a failure, the earlier rows stay, so that their problems do not seem to have ended. */
   async function read(): Promise<void> {
     const at = clock.wall();
     try {
-      const rows = overviewRows(
-        location,
-        await withTimeout(READ_TIMEOUT_MS, signal, (bounded) => readNames(Date.parse(at), bounded)),
-        Date.parse(clock.wall()),
+      const names = await withTimeout(READ_TIMEOUT_MS, signal, (bounded) =>
+        readNames(Date.parse(at), bounded),
       );
+      const rows = overviewRows(location, names, Date.parse(clock.wall()));
+      hasUnlisted = [...names.values()].some(isUnlisted);
       current = { at, rows, failure: rows.length === 0 ? EMPTY : null };
     } catch (cause) {
       if (!(cause instanceof OutlastError)) throw cause;
@@ -102,7 +103,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
     problems: [...readingProblems(), ...overviewProblems(current.rows)],
     events: [],
     cost: describeStates(current.rows) || "nothing is known",
-    keepsReported: current.failure !== null,
+    keepsReported: current.failure !== null || hasUnlisted,
   });
   function view() {
     const { rows } = current;

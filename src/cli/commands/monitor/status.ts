@@ -2,7 +2,7 @@
 // is 0 if it is healthy, 1 if not, and 5 if that is unknown.
 import { Command, Option } from "commander";
 import { usageError } from "../../../core/outcome.ts";
-import { hasWorkload, type Plan, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import {
   BACKUPS_NOT_READ,
   reportProblemSamples,
@@ -10,12 +10,8 @@ import {
   type StatusReport,
   waitForVerifiedStatus,
 } from "../../../failover/client/status-report.ts";
-import { clearTextProblems } from "../../../failover/status/clear-text.ts";
-import { withExternalProblems } from "../../../failover/status/external-problems.ts";
-import { queryBalancerFindings } from "../../../network/balancer/status/workload-findings.ts";
 import { balancerStatusExitCode, balancerStatusSamples } from "../../../network/balancer/status/format.ts";
 import { queryBalancerOnlyStatus } from "../../../network/balancer/status/query.ts";
-import { queryTunnelProblems } from "../../../network/east-west/plan/query.ts";
 import { missingBackup } from "../../../plan/missing-backup.ts";
 import { LAB_DIRECTORY } from "../../../verify/lab/disks/disks.ts";
 import { loadRoutingPlan } from "../../../plan/load.ts";
@@ -32,7 +28,6 @@ import {
 import { workloadSamples } from "../../../failover/status/workload-metrics.ts";
 import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";
 import { pastFailoversReader } from "../../../failover/client/last-failover.ts";
-import { querySites } from "../../../failover/client/query-sites.ts";
 import { planBackupReader, pollBackupStatus } from "../../../storage/backup/output/plan-backup-status.ts";
 import { evidenceDirectory } from "../../../platform/runtime/directories.ts";
 import {
@@ -50,20 +45,19 @@ import {
   certificatesOption,
   exporterSiteOption,
   givenOptions,
+  notifyOption,
   outputOption,
   planOption,
   searchTimeoutOption,
 } from "../../options/shared.ts";
 import { strategyOf } from "../../../strategies/table.ts";
-import { aggregateStatus } from "../../../strategies/status.ts";
 import { planProofSubject } from "../../../plan/analysis/proof.ts";
-import { type ProofReading, pollProofs, proofStatusOf, readProofsOf } from "../../../storage/proof/status.ts";
+import { pollProofs, readProofsOf } from "../../../storage/proof/status.ts";
 import { describesOnlyTests, isRegularFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
-import { notifyOption } from "../../options/notify.ts";
 import { recordsCredentialsOption } from "../../options/records.ts";
 import type { RecordsStatusOptions } from "./records-status.ts";
 import { showTestStatus } from "./test-status.ts";
-import { linkTimeoutMs, planDelay } from "../../../core/failover/link-timings.ts";
+import { planProofStatus, queryWorkloadStatus, statusTimeoutMs } from "./workload-reader.ts";
 
 interface Options extends CertificatesOption {
   readonly file: string;
@@ -78,7 +72,6 @@ interface Options extends CertificatesOption {
   readonly testsOnly?: boolean;
 }
 
-const TIMEOUT_MS = 1_000;
 const EVIDENCE_EVERY_MS = 60_000;
 const RELOADING = { clock, log: { info: printProgress, warning: printProgress } };
 
@@ -127,12 +120,6 @@ async function showBalancers(
   process.exitCode = signal.aborted ? 130 : balancerStatusExitCode(status);
 }
 
-function planProofStatus({ workload }: Plan, { sites }: WorkloadStatus, reading: ProofReading | null) {
-  const running = sites.flatMap(({ version }) => version ?? []);
-  const versions = workload.version === null ? running : [...running, workload.version];
-  return reading && proofStatusOf(reading, { engine: workload.engine, versions }, clock);
-}
-
 const FILE_OPTIONS = ["file", "timeout", "evidence", "site", "testsOnly", "searchTimeout"];
 /** With --listen alone. */
 const DEFAULT_LISTEN = "127.0.0.1:7440";
@@ -166,7 +153,7 @@ async function show(options: Options): Promise<void> {
   if (options.testsOnly === true || (await describesOnlyTests(file)))
     return await showTestStatus(options, signal);
   const plan = await loadRoutingPlan(file);
-  const timeoutMs = givenTimeoutMs ?? linkTimeoutMs(TIMEOUT_MS, "request", planDelay(plan));
+  const timeoutMs = givenTimeoutMs ?? statusTimeoutMs(plan);
   await loadTlsIdentity(plan, options, subjectOf(options), clock);
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
@@ -185,19 +172,12 @@ async function show(options: Options): Promise<void> {
       drillReadAtMs = clock.nowMs();
       lastDrill = await describeLastDrill(evidence, plan, clock);
     }
-    const bounds = { timeoutMs: limitMs, clock, signal };
-    const [answers, dns, tunnel] = await Promise.all([
-      querySites(plan, bounds),
-      queryBalancerFindings(plan, bounds),
-      queryTunnelProblems(plan, bounds),
-    ]);
-    const status = aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill });
-    return withExternalProblems(status, [
-      ...dns,
-      ...tunnel,
-      ...clearTextProblems(plan, answers),
-      ...(await readPastFailovers(status)).problems,
-    ]);
+    return await queryWorkloadStatus(
+      plan,
+      { timeoutMs: limitMs, clock, signal },
+      readPastFailovers,
+      lastDrill,
+    );
   };
   const viewOf = async (report: StatusReport) =>
     workloadView({ ...report, lastFailover: (await readPastFailovers(report.status)).lastFailover });

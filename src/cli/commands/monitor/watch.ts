@@ -1,71 +1,26 @@
 // `outlast watch URL`: writes to any database once a second, and records each outage; docs/how-to/watch.md.
-import { Command, Option } from "commander";
+import { Command } from "commander";
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
 import type { Observation } from "../../../core/notify/changes.ts";
-import { usageError } from "../../../core/outcome.ts";
 import { problemSamples } from "../../../core/problem.ts";
 import { CONTINUOUS, keepNotifying } from "../../../platform/notify/notifier.ts";
 import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
-import { type DrillObjectives, NO_OBJECTIVES } from "../../../verify/sites/contract.ts";
-import { cleanWatch, openWatch, type WatchRequest } from "../../../verify/watch/session.ts";
-import { parseRecordsLocation } from "../../../storage/proof/location.ts";
-import { notifierOf, notifyOption } from "../../options/notify.ts";
-import { parseObjectives } from "../../options/objective.ts";
-import { recordsOptions } from "../../options/records.ts";
-import { allowAnonymousOption, deadlineOption } from "../../options/shared.ts";
+import { cleanWatch, openWatch } from "../../../verify/watch/session.ts";
+import { notifierOf } from "../../options/notify.ts";
+import { type WatchOptions, watchRequestOf, withWatchOptions, withWatchTarget } from "../../options/watch.ts";
+import { serviceManager } from "../../../platform/runtime/service-manager.ts";
 
-interface Options {
-  readonly name?: string;
-  readonly records?: string;
-  readonly credentialsFile?: string;
-  readonly application?: string;
-  readonly objective?: DrillObjectives;
-  readonly deadline?: number;
-  readonly notify?: string;
-  readonly listen?: string;
-  readonly allowAnonymous?: boolean;
-}
-
-function requestOf(url: string, options: Options, log: WatchRequest["log"]): WatchRequest {
-  const {
-    name,
-    records,
-    credentialsFile,
-    objective: objectives = NO_OBJECTIVES,
-    deadline: deadlineMs = 0,
-  } = options;
-  if (name === undefined || records === undefined)
-    throw usageError(
-      "a watch needs a name, and a location for its records",
-      "outlast watch",
-      "add --name and --records, as in --name shop --records /mnt/records",
-    );
-  if (objectives.poolRecoveryTimeMs !== undefined || objectives.consistency !== null)
-    throw usageError(
-      "a watcher measures only the RTO and the loss",
-      "--objective",
-      "remove 'pools' and 'consistent', or use 'outlast measure'",
-    );
-  return {
-    url,
-    name,
-    location: parseRecordsLocation(records, credentialsFile),
-    applicationFile: options.application,
-    objectives,
-    deadlineMs,
-    log,
-  };
-}
-
-async function watch(url: string, options: Options): Promise<void> {
+async function watch(url: string | undefined, options: WatchOptions): Promise<void> {
+  const manager = serviceManager();
   const signal = interruptSignal();
-  const request = requestOf(url, options, (line) => printProgress(`${clock.wall()} ${line}`));
+  const request = await watchRequestOf(url, options, (line) => printProgress(`${clock.wall()} ${line}`));
   const notifier = await notifierOf(options.notify, { name: request.name, of: "watch", timing: CONTINUOUS });
   await using stack = new AsyncDisposableStack();
   const watcher = await openWatch(request, stack, signal);
+  await manager.ready();
   async function samples(): Promise<MetricSample[]> {
     const { availableMs, unavailableMs, incidents, lostWrites } = watcher.totals();
     const labels = { name: request.name };
@@ -95,36 +50,17 @@ async function watch(url: string, options: Options): Promise<void> {
     if (result.status === "rejected") throw result.reason;
 }
 
-function withTargetOptions(command: Command): Command {
-  for (const option of recordsOptions("the watch")) command.addOption(option);
-  return command
-    .argument("<url>", "connection string, as for 'outlast measure'")
-    .option(
-      "--application <file>",
-      "for an http:// target: YAML file that describes how to write, list and remove ids",
-    );
-}
-
 export function build(): Command {
-  const clean = withTargetOptions(new Command("clean"))
+  const clean = withWatchTarget(new Command("clean"))
     .description("End a watch: remove its data from the database, and record that it has ended")
-    .action((url: string, options: Options) =>
-      cleanWatch(requestOf(url, options, printLine), interruptSignal()),
+    .action(
+      async (url: string | undefined, options: WatchOptions) =>
+        await cleanWatch(await watchRequestOf(url, options, printLine), interruptSignal()),
     );
-  return withTargetOptions(new Command("watch").enablePositionalOptions())
+  return withWatchOptions(new Command("watch").enablePositionalOptions())
     .description(
       "Write to any database once a second, and record the downtime and the lost writes of each real outage",
     )
-    .addOption(
-      new Option(
-        "--objective <text>",
-        "objectives by which each incident is judged, such as 'rto 30s, rpo 0'",
-      ).argParser(parseObjectives),
-    )
-    .addOption(deadlineOption())
-    .addOption(notifyOption())
-    .option("--listen <address:port>", "serve Prometheus metrics at /metrics")
-    .addOption(allowAnonymousOption())
     .action(watch)
     .addCommand(clean);
 }

@@ -16,6 +16,7 @@ import { isRegularFile, isRehearsalFile, loadProofFile } from "../../../verify/p
 import { isRecipePlan } from "../../../core/plan/recipe-plan.ts";
 import type { ScheduledTest } from "../../../storage/proof/subject.ts";
 import { join } from "node:path";
+import { installWatchCommand } from "./install-watch.ts";
 
 interface Options extends InstallOptions {
   readonly site?: string;
@@ -106,10 +107,11 @@ function selectInstallTarget(plan: RoutingPlan, { site, region, host, data, user
 
 export function build(): Command {
   return new Command("install")
+    .enablePositionalOptions()
     .description(
-      "Install the systemd services of a site or gateway, or the timer of a scheduled test, on this machine",
+      "Install the systemd services of a site, a gateway or a watcher, or the timer of a scheduled test, on this machine",
     )
-    .addOption(planOption("plan file with site addresses, or a rehearsal file"))
+    .addOption(planOption("plan file with site addresses, or a rehearsal file").makeOptionMandatory(false))
     .option("--site <site>", "install this site: its agent, database and DNS server")
     .option("--region <region>", "install the gateway of this client region")
     .option("--host <host>", "install only the tunnel, for this entry of spec.eastWest.hosts")
@@ -121,7 +123,13 @@ export function build(): Command {
       "system user that runs the services (default: outlast, or the owner of an adopted server; for a timer, the owner of the file)",
     )
     .option("--dry-run", "show what would change, without changing anything")
-    .action(async (options: Options) => {
+    .addCommand(installWatchCommand())
+    .action(async (options: Options, command: Command) => {
+      // A mandatory option would also be required of the subcommand.
+      if (command.getOptionValue("file") === undefined)
+        command.error("error: required option '-f, --file <plan>' not specified", {
+          code: "commander.missingMandatoryOptionValue",
+        });
       useStandardUmask();
       if (options.schedule === true || (await isRehearsalFile(options.file)))
         return await installSchedule(options);

@@ -14,6 +14,12 @@ export function build(): Command {
         "remove only the timers of the plan or rehearsal with this name",
       ).conflicts("withData"),
     )
+    .addOption(
+      new Option("--watch <name>", "remove only this watcher, and its data in the database").conflicts([
+        "withData",
+        "schedule",
+      ]),
+    )
     .option("--dry-run", "show what would change, without changing anything")
     .action((options: UninstallOptions) => uninstallFromThisMachine(options, printLine));
 }

@@ -32,18 +32,34 @@ import {
   rehearsalOfBackup,
 } from "../../options/backup-source.ts";
 import { repositoryOptions } from "../../options/repository.ts";
-import { durationUpToDays, givenOptions, outputOption } from "../../options/shared.ts";
+import { durationUpToDays, givenOptions, notifyOption, outputOption } from "../../options/shared.ts";
 import { beginTest, type PendingTest } from "../../../storage/proof/pending.ts";
-import { resultOfError, storeRecords, warnIfNotStored } from "../../../storage/proof/record.ts";
+import {
+  type ProofFacts,
+  resultOfError,
+  storeRecords,
+  warnIfNotStored,
+} from "../../../storage/proof/record.ts";
 import type { ProofSubject } from "../../../storage/proof/subject.ts";
 import { rehearsalProofSubject } from "../../../verify/proof/load-subject.ts";
-import { rehearsalProof, rehearsalScope, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
+import {
+  rehearsalObservation,
+  rehearsalOutcome,
+  rehearsalProof,
+  rehearsalScope,
+  unfinishedRehearsalProof,
+} from "../../../verify/proof/rehearsal.ts";
 import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 import { collect } from "../../options/parsers.ts";
+import type { NotifySpec } from "../../../core/notify/message.ts";
+import { loadNotifySpec } from "../../../plan/load-notify.ts";
+import { ONCE } from "../../../platform/notify/notifier.ts";
+import { notifierOf } from "../../options/notify.ts";
 
 interface Options extends CommandLineRehearsal, BackupSourceOptions {
   readonly file?: string;
+  readonly notify?: string;
   readonly certificates: string;
   readonly directory: string;
   readonly reports: string;
@@ -71,12 +87,12 @@ async function selectRehearsal(
   backup: string | undefined,
   options: Options,
   command: Command,
-  onSubject: (subject: ProofSubject | null) => void,
+  onSubject: (subject: ProofSubject | null, name: string, notify?: NotifySpec) => void,
 ): Promise<RehearsalSpec> {
   const hasBackup = (backup ?? options.fetch) !== undefined;
   if (hasBackup && options.file === undefined) {
     const spec = withCommandLine(rehearsalOfBackup(backup, options, "outlast rehearse"), options);
-    onSubject(commandLineProofSubject(spec, options));
+    onSubject(commandLineProofSubject(spec, options), spec.name);
     return spec;
   }
   if (hasBackup || options.file === undefined)
@@ -98,7 +114,9 @@ async function selectRehearsal(
       "set metadata.name, spec.checks, spec.verify and spec.proof.records in the rehearsal file",
     );
   const { file } = options;
-  return await loadRehearsal(file, (document) => onSubject(rehearsalProofSubject(document, file)));
+  return await loadRehearsal(file, (document) =>
+    onSubject(rehearsalProofSubject(document, file), document.metadata.name, document.spec.notify),
+  );
 }
 
 async function report(result: RehearsalResult, { reports, output }: Options): Promise<void> {
@@ -115,6 +133,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const signal = persistentInterruptSignal();
   const start = clock.wall();
   const { file = "" } = options;
+  if (options.notify !== undefined) await loadNotifySpec(options.notify);
   let subject = null as ProofSubject | null;
   const context = {
     ...driverEnvironment(),
@@ -126,8 +145,17 @@ async function run(backup: string | undefined, options: Options, command: Comman
   let pending = null as PendingTest | null;
   const store = (about: ProofSubject, record: ProofRecord) =>
     pending?.finish([record]) ?? storeRecords(about, file, [record], clock);
+  let told = { name: "rehearsal", notify: options.notify as string | NotifySpec | undefined };
+  /** An interruption is no news. */
+  async function tell(result: ProofFacts["result"]): Promise<void> {
+    if (told.notify === undefined || signal.aborted) return;
+    const notifier = await notifierOf(told.notify, { name: told.name, of: "rehearsal", timing: ONCE });
+    await notifier.step(rehearsalObservation(result), signal);
+  }
   async function begin() {
-    const selected = await selectRehearsal(backup, options, command, (loaded) => (subject = loaded));
+    const selected = await selectRehearsal(backup, options, command, (loaded, name, notify) => {
+      [subject, told] = [loaded, { name, notify: told.notify ?? notify }];
+    });
     const spec = withTokenDirectory(selected, options.certificates);
     await prepareEvidenceRoot(options.reports, "--reports");
     if (subject !== null) pending = await beginTest(subject, file, rehearsalScope(subject), context);
@@ -148,9 +176,10 @@ async function run(backup: string | undefined, options: Options, command: Comman
     });
   }
   await using rehearsal = await begin().catch(async (cause: unknown) => {
-    if (subject === null) throw cause;
     const facts = { start, end: clock.wall(), result: resultOfError(cause, "not-started") };
-    await store(subject, unfinishedRehearsalProof(subject, facts)).catch(warnIfNotStored(printProgress));
+    if (subject !== null)
+      await store(subject, unfinishedRehearsalProof(subject, facts)).catch(warnIfNotStored(printProgress));
+    await tell(facts.result);
     throw cause;
   });
   const { schedules, enterCommand } = rehearsal;
@@ -165,6 +194,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   try {
     if (subject !== null) await store(subject, rehearsalProof(subject, result, clock.wall()));
   } finally {
+    await using _telling = { [Symbol.asyncDispose]: () => tell(rehearsalOutcome(result.status)) };
     await report(result, options);
   }
   process.exitCode = EXIT_CODES[result.status.outcome];
@@ -211,6 +241,7 @@ export function build(): Command {
         .preset("1h")
         .argParser(durationUpToDays(KEEP_MAX_DAYS, "30m")),
     )
+    .addOption(notifyOption())
     .addOption(outputOption(["text", "json", "junit", "markdown"]))
     .action(run);
 }

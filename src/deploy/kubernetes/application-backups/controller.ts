@@ -13,7 +13,10 @@ import { restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
 import { runWorker } from "./worker.ts";
 import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
-import { applicationSamples } from "./metrics.ts";
+import { applicationProblems, applicationSamples } from "./metrics.ts";
+import type { Observation } from "../../../core/notify/changes.ts";
+import { unverified } from "../../../core/problem.ts";
+import { formatPlural } from "../../../core/text/quantities.ts";
 
 /** A request may be applied just before its ApplicationBackup. */
 const ORPHAN_GRACE_MS = 15_000;
@@ -22,6 +25,8 @@ export interface BackupControllerOptions extends ApiServerAccess {
   readonly image: string;
   /** The address of the metrics. */
   readonly listen: string;
+  /** Tells somebody about the problems of all ApplicationBackups, until the signal aborts. */
+  readonly notify?: (observe: () => Observation, signal: AbortSignal) => Promise<void>;
 }
 
 const applicationKeyOf = ({ metadata, spec }: KubernetesObject): string =>
@@ -94,6 +99,24 @@ export async function runBackupController(
   const serving = serveMetrics("application backups", options.listen, collect, signal, {
     allowAnonymous: true,
   }).catch((cause: unknown) => log.error(errorMessage(cause)));
+  function observe(): Observation {
+    const unsynced = applications.unsyncedReason();
+    const found = [...applications.objects].map(([where, each]) =>
+      applicationProblems(each, clock.wall()).map((problem) => ({ ...problem, where })),
+    );
+    const unread = unverified(
+      "CHECK_FAILED",
+      `the ApplicationBackups cannot be read: ${unsynced?.message}`,
+      "read the controller's log",
+    );
+    return {
+      problems: unsynced === null ? found.flat() : [unread],
+      events: [],
+      cost: `${found.filter(({ length }) => length > 0).length} of ${formatPlural(found.length, "application")} may not be protected`,
+      keepsReported: unsynced !== null,
+    };
+  }
+  const notifying = options.notify?.(observe, signal);
 
   logStarted(log);
   for (; !signal.aborted; await clock.sleep(POLL_MS, signal)) {
@@ -105,6 +128,6 @@ export async function runBackupController(
   }
   for (const { stop } of workers.values()) stop.abort();
   await Promise.all([...workers.values()].map(({ ended }) => ended));
-  await serving;
+  await Promise.all([serving, notifying]);
   log.emit({ event: "stopping", because: String(signal.reason) });
 }

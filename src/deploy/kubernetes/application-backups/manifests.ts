@@ -15,6 +15,8 @@ import {
 } from "./resources.ts";
 import { admissionGates } from "./admission-gates.ts";
 import { SNAPSHOT_GROUP } from "./snapshots.ts";
+import { INSTALL_PATHS } from "../../systemd/layout.ts";
+import { POD_DIRECTORIES, readOnlyMount } from "../site/pod-files.ts";
 
 const PLURALS = ["applicationbackups", "applicationrestorerequests"];
 const RBAC_GROUP = "rbac.authorization.k8s.io";
@@ -104,7 +106,10 @@ function deployment(image: string, namespace: string, podFields: object): object
       "controller",
       `--image=${image}`,
       `--listen=0.0.0.0:${METRICS_PORT}`,
+      `--notify=${POD_DIRECTORIES.notify}/notify.yaml`,
     ],
+    env: [{ name: "OUTLAST_STATE", value: INSTALL_PATHS.state }],
+    volumeMounts: [readOnlyMount("notify"), { name: "state", mountPath: INSTALL_PATHS.state }],
     ports: [{ name: "metrics", containerPort: METRICS_PORT }],
     resources: OPERATOR_DEFAULTS.resources,
     securityContext: {
@@ -119,6 +124,10 @@ function deployment(image: string, namespace: string, podFields: object): object
     securityContext,
     tolerations: OPERATOR_DEFAULTS.tolerations,
     containers: [container],
+    volumes: [
+      { name: "notify", secret: { secretName: `${CONTROLLER_NAME}-notify`, optional: true } },
+      { name: "state", emptyDir: { sizeLimit: "16Mi" } },
+    ],
     ...podFields,
   };
   return {

@@ -20,11 +20,15 @@ const CODES_BY_REASON = new Map<string, ErrorCode>([
   ["RecordNotStored", "RECORD_NOT_STORED"],
 ]);
 
-function problemsOf(resource: KubernetesObject, now: string): Problem[] {
+export function applicationProblems(resource: KubernetesObject, now: string): Problem[] {
   const problems = storedConditions(resource)
     .filter(({ status, reason }) => status !== "True" && reason !== "Standby")
     .map(({ status, reason = "", message = "" }) =>
-      (status === "False" ? failing : unverified)(CODES_BY_REASON.get(reason) ?? OTHER, message, ""),
+      (status === "False" ? failing : unverified)(
+        CODES_BY_REASON.get(reason) ?? OTHER,
+        message,
+        "see 'kubectl describe applicationbackup'",
+      ),
     );
   return isObservedRecently(resource, now)
     ? problems
@@ -40,7 +44,7 @@ export function applicationSamples(resource: KubernetesObject, now: string): Met
   const seconds = (duration: string | undefined): number | null =>
     duration === undefined ? null : durationMsOf(duration) / 1_000;
   const samples: MetricSample[] = [
-    ...problemSamples("backups", problemsOf(resource, now)),
+    ...problemSamples("backups", applicationProblems(resource, now)),
     { name: "outlast_backups", value: state?.recentBackups?.length ?? null },
     { name: "outlast_backup_age_seconds", value: age(state?.latestBackup?.time) },
     { name: "outlast_backup_recovery_point_seconds", value: seconds(spec?.rpo) },

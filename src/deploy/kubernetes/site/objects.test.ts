@@ -175,3 +175,16 @@ test("the key of a DNS provider is mounted from a secret, in the DNS server's co
     secret: { secretName: "outlast-ledger-dns-provider-dns", defaultMode: 0o400 },
   });
 });
+
+test("the agent finds the URLs of spec.notify in a Secret of the plan's name", () => {
+  const resource = applied("postgresql-synchronous.yaml", (spec) => {
+    spec["notify"] = { webhookFile: "/etc/shadow/../chat.url" };
+  });
+  const { containers, volumes } = JSON.parse(JSON.stringify(built(resource).workload)).spec.template.spec;
+  const isNotify = ({ name }: { name: string }) => name === "notify";
+  assert.equal(volumes.find(isNotify).secret.secretName, `outlast-${resource.metadata.name}-notify`);
+  assert.equal(
+    JSON.parse(podPlanText(resource)).spec.notify.webhookFile,
+    `${containers[0].volumeMounts.find(isNotify).mountPath}/chat.url`,
+  );
+});

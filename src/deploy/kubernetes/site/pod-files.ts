@@ -18,6 +18,7 @@ export const POD_DIRECTORIES = {
   health: `${configuration}/secrets/health`,
   "east-west": `${configuration}/secrets/east-west`,
   roles: `${configuration}/secrets/roles`,
+  notify: `${configuration}/secrets/notify`,
   geography: `${configuration}/geography`,
 } as const;
 export type PodVolumeName = keyof typeof POD_DIRECTORIES;
@@ -34,7 +35,11 @@ export const readOnlyMount = (name: PodVolumeName) => ({
 
 export const secretVolume = (name: PodVolumeName, secretName: string): object => ({
   name,
-  secret: { secretName, defaultMode: 0o400, ...(name === "roles" ? { optional: true } : {}) },
+  secret: {
+    secretName,
+    defaultMode: 0o400,
+    ...(name === "roles" || name === "notify" ? { optional: true } : {}),
+  },
 });
 
 /** The plan is stored in the pod's annotations, so a pod keeps the plan that it started with. */
@@ -82,6 +87,7 @@ export function withPodPaths(
   const moves: readonly (readonly [readonly string[], (map: Fields) => unknown])[] = [
     [["backup"], (backup) => moveFiles(backup, "backup")],
     [["proof"], (proof) => moveFiles(proof, "backup")],
+    [["notify"], (notify) => moveFiles(notify, "notify")],
     [["balancer", "dns"], (dns) => moveFiles(dns, "dns")],
     [["balancer", "health"], (health) => moveFiles(health, "health")],
     [["balancer", "geography"], (map) => (hasGeographyClaim ? moveFiles(map, "geography") : map)],

@@ -59,6 +59,9 @@ const needsDnsSecret = ({ balancer }: Plan): boolean =>
   dnsProviderFiles(balancer.dnsProviders ?? []).length > 0 ||
   balancer.dnsServer?.cookieSecretFile !== undefined;
 
+const needsNotifySecret = ({ notify }: Plan): boolean =>
+  (notify?.webhookFile ?? notify?.heartbeatFile) !== undefined;
+
 /** Whether the site's database gets its roles from a Secret (checks/create-roles.ts). */
 export const hasRolesSecret = (plan: Plan, site: string): boolean =>
   plan.eastWest !== undefined &&
@@ -106,6 +109,7 @@ function agentContainer(options: SitePodOptions): object {
         ...certificateMounts(options),
         ...backupMounts(plan),
         ...(hasRolesSecret(plan, site) ? [readOnlyMount("roles")] : []),
+        ...(needsNotifySecret(plan) ? [readOnlyMount("notify")] : []),
         ...(hasClaims ? CLAIM_MOUNTS : []),
         { name: "shared-memory", mountPath: "/dev/shm" },
       ],
@@ -214,6 +218,7 @@ export function buildSitePod(options: SitePodOptions): PodTemplate {
           : []),
         ...(plan.backup === undefined ? [] : [secretVolume("backup", secrets.backup)]),
         ...(hasRolesSecret(plan, options.site) ? [secretVolume("roles", secrets.roles)] : []),
+        ...(needsNotifySecret(plan) ? [secretVolume("notify", secrets.notify)] : []),
         ...(needsDnsSecret(plan) ? [secretVolume("dns", secrets.dns)] : []),
       ],
     },

@@ -31,7 +31,7 @@ export const PLAN_PERMISSIONS = {
     "A plan with a workload and without `spec.eastWest`. Its pod is privileged and uses the node's network, so such a plan needs no other permission",
   balancer:
     "A plan without `spec.workload`. It gets a load balancer, and the operator sends requests to the sites' addresses that it names",
-  hooks: "`spec.hooks`",
+  hooks: "`spec.hooks` and `spec.notify`",
   "custom-commands": "The commands in `spec.workload.program`",
   "replicated-claims":
     "`spec.workload.program.claims`. The site's pod is then privileged, and the node's kernel mounts a file system that the plan's other sites send",
@@ -82,7 +82,7 @@ const KUBERNETES = String.raw`^spec\.kubernetes\.(?:sites\.[^.]+\.)?`;
 const AUTOSCALER_OPT_OUTS = String.raw`karpenter\.sh/do-not-disrupt|cluster-autoscaler\.kubernetes\.io/safe-to-evict`;
 /** The first match decides. */
 const RESTRICTED_KEYS: readonly (readonly [RegExp, PlanPermission])[] = [
-  [/^spec\.hooks$/, "hooks"],
+  [/^spec\.(?:hooks|notify)$/, "hooks"],
   [/^spec\.workload\.program\.(?:command|probe\.command|clients)$/, "custom-commands"],
   [/^spec\.workload\.program\.claims$/, "replicated-claims"],
   [new RegExp(`${KUBERNETES}(?:tolerations|priorityClassName|affinity\\.pod\\w+)$`), "scheduling"],

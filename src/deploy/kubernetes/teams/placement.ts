@@ -18,6 +18,7 @@ export interface SiteSecretNames {
   readonly dns: string;
   readonly eastWest: string;
   readonly roles: string;
+  readonly notify: string;
 }
 
 export interface SitePlacement {
@@ -43,6 +44,7 @@ const secretNames = (prefix: string): SiteSecretNames => ({
   dns: `${prefix}-dns`,
   eastWest: `${prefix}-east-west`,
   roles: `${prefix}-roles`,
+  notify: `${prefix}-notify`,
 });
 
 /** The Secrets that a team creates in its plan's namespace. */

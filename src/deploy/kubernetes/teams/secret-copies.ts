@@ -44,7 +44,14 @@ function mountedSecretKeys({ spec }: KubernetesObject): ReadonlyMap<string, Read
 }
 
 /** The tunnel's Secret comes first, because it marks the plan as having objects (orphans.ts). */
-const PURPOSES: readonly (keyof SiteSecretNames)[] = ["eastWest", "certificates", "backup", "dns", "roles"];
+const PURPOSES: readonly (keyof SiteSecretNames)[] = [
+  "eastWest",
+  "certificates",
+  "backup",
+  "dns",
+  "roles",
+  "notify",
+];
 
 export interface SecretCopyOptions {
   /** The RecoveryPlan. */
@@ -73,9 +80,10 @@ export async function copySecrets(
     if (keys === undefined) continue;
     const source = await api.get(resourcePath("Secret", namespace, name), signal);
     if (source.status !== 200 && source.status !== 404) return apiErrorCondition(`Secret ${name}`, source);
-    if (source.status === 404 && purpose === "roles") continue; // It is optional.
+    // These are optional. A site's notifier reports a URL that it lacks.
+    if (source.status === 404 && (purpose === "roles" || purpose === "notify")) continue;
     const data = source.status === 404 ? null : secret.parse(source.body).data;
-    const missing = [...keys].filter((key) => data?.[key] === undefined);
+    const missing = [...keys].filter((key) => purpose !== "notify" && data?.[key] === undefined);
     if (data === null)
       problems.push(
         `Secret ${name} does not exist${keys.size === 0 ? "" : `; it needs the keys ${missing.join(", ")}`}`,

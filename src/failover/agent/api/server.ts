@@ -77,6 +77,8 @@ export interface AgentHandlers {
   /** Present only for single-primary strategies. */
   readonly workflows?: WorkflowHandlers;
   readonly drills?: AgentDrillOptions | undefined;
+  /** What the site's notifier has told, or null if none is running. */
+  readonly told?: (() => object | null) | undefined;
   /** Present only for single-primary strategies. */
   readonly securing?: Securing;
   /** Null or absent if the plan cannot be changed while the agent runs. */
@@ -336,6 +338,10 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
     });
   app.get(AGENT_ROUTES.status.path, (_request, reply) => send(reply, 200, status()));
   addTlsStageRoutes(app, handlers.securing);
+  app.get(AGENT_ROUTES.notifications.path, (_request, reply) => {
+    const told = handlers.told?.() ?? null;
+    return told === null ? send(reply, 404, { error: "no notifier is running" }) : send(reply, 200, told);
+  });
   app.get(AGENT_ROUTES.live.path, (_request, reply) => send(reply, 200, { site: handlers.site }));
   app.post(AGENT_ROUTES.peerRestarted.path, MACHINES_ONLY, async (request, reply) => {
     const parsed = peerReturnedSchema.safeParse(request.body);

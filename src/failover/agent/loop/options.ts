@@ -68,6 +68,8 @@ export interface FailoverAgentOptions {
   /** The file with the token for mutating API requests. If null, the agent uses its own, in the data directory. */
   readonly tokenFileOverride: string | null;
   readonly drills?: AgentDrillOptions | undefined;
+  /** What the site's notifier has told, or null if none is running. */
+  readonly told?: (() => object | null) | undefined;
   /** Restores the workload's newest backup. Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
   /** Absent if the plan has no WAL archive. */

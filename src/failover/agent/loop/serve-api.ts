@@ -37,6 +37,7 @@ export function serveAgentApi(
     grant: context.grantor.grant,
     recordProbes: clientPath.receive,
     drills: options.drills,
+    told: options.told,
     planFollower,
     isRetired: () => context.signal.aborted,
     securing: siteSecuring({
