@@ -1261,6 +1261,16 @@ spec:
             - controller
             - --image=outlast:0.2.0
             - --listen=0.0.0.0:7441
+            - --notify=/etc/outlast/secrets/notify/notify.yaml
+          env:
+            - name: OUTLAST_STATE
+              value: /var/lib/outlast
+          volumeMounts:
+            - name: notify
+              mountPath: /etc/outlast/secrets/notify
+              readOnly: true
+            - name: state
+              mountPath: /var/lib/outlast
           ports:
             - name: metrics
               containerPort: 7441
@@ -1276,6 +1286,14 @@ spec:
             capabilities:
               drop:
                 - ALL
+      volumes:
+        - name: notify
+          secret:
+            secretName: outlast-application-backups-notify
+            optional: true
+        - name: state
+          emptyDir:
+            sizeLimit: 16Mi
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -1528,6 +1528,30 @@ spec:
                             - pattern: ^(?:\d)
                   required:
                     - onRoleChange
+                notify:
+                  type: object
+                  description: "Whom the sites tell when a problem of `outlast status` begins or ends, and after a failover. Set at least one of `webhookFile`, `command` and `heartbeatFile`. Default: none."
+                  properties:
+                    webhookFile:
+                      type: string
+                      description: A file at every site with the URL that receives each message as a POST.
+                      pattern: ^\/[^\0\r\n]+$
+                    format:
+                      type: string
+                      description: The body of the POST. Mattermost accepts `slack` too.
+                      enum:
+                        - json
+                        - slack
+                    command:
+                      type: array
+                      description: A program and its arguments. It reads the message from standard input.
+                      minItems: 1
+                      items:
+                        type: string
+                    heartbeatFile:
+                      type: string
+                      description: A file at every site with a URL that gets a GET every minute while all is well.
+                      pattern: ^\/[^\0\r\n]+$
                 kubernetes:
                   type: object
                   description: Settings for the pods and Services that the Kubernetes operator creates. Servers ignore them. A changed pod setting takes effect when the site's pod is restarted; the gateway pods are then replaced one at a time.

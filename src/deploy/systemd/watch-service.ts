@@ -9,7 +9,7 @@ import { shellQuote } from "../../core/text/shell-quote.ts";
 import { LAUNCHER_FILE } from "../../platform/runtime/directories.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 import { listDirectory, readText, removeTree } from "../../platform/runtime/files/files.ts";
-import { runCommand } from "../../platform/runtime/process.ts";
+import { interruptSignal, runCommand } from "../../platform/runtime/process.ts";
 import { fileChange } from "./changes.ts";
 import { describeInstallChange, describeUninstallStep } from "./describe-changes.ts";
 import { fileDigest, wasWrittenByInstall } from "./install-record.ts";
@@ -22,7 +22,7 @@ import {
   removeIfEmpty,
 } from "./machine.ts";
 import { requireExecutableByOthers, requireRoot } from "./prerequisites.ts";
-import { daemonReload, enableService, readServiceStates, restartService, stopService } from "./systemctl.ts";
+import { daemonReload, enableService, readServiceStates, stopService } from "./systemctl.ts";
 import {
   commandLine,
   nodeDirectoryForService,
@@ -30,6 +30,8 @@ import {
   type ServiceCommand,
   UNIT_HEADER,
 } from "./units.ts";
+import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { ensureServicesRun } from "./await-services.ts";
 
 type Print = (line: string) => void;
 
@@ -177,8 +179,9 @@ export async function installWatchService(
       `systemd is not running, so the watcher was not started. Once it is, run: systemctl enable --now ${paths.service}`,
     );
   await daemonReload();
+  await stopService(paths.service);
   await enableService(paths.service);
-  await restartService(paths.service);
+  await ensureServicesRun([paths.service], { clock, signal: interruptSignal(), print });
   print(`Done. Its log: journalctl -u ${paths.service}`);
 }
 

@@ -54,7 +54,7 @@ async function loseTheSender({ network, postgresqlVersion }: ServerLab): Promise
     ),
   );
   for (const site of ["london", "paris"])
-    await page.type("paris", `outlast switchover -f shop.yaml --to ${site} --yes`);
+    await page.type("paris", `outlast switchover -f shop.yaml --to ${site}`);
   const { heartbeats } = receiver;
   await until("the next heartbeat arrives", 120_000, () => receiver.heartbeats > heartbeats);
   assert.deepEqual([receiver.messages().flatMap(({ events }) => events), open()], [[], 0]);
