@@ -28,15 +28,14 @@ const failoverEvents = (items: readonly AgentHistoryEntry[]): NotifiedEvent[] =>
     .map((entry) => {
       const { at, from, to, why, causes = [], predictedLoss, reallyLost } = entry;
       const cause = causesLabel(causes) ?? why;
-      const loss =
-        reallyLost === null && predictedLoss !== null
-          ? `expected ${predictedLoss.words}`
-          : actualLossLabel(entry);
+      const isPredicted = reallyLost === null && predictedLoss !== null;
       return {
         id: `${entry.kind}-${at}`,
         at,
         what: `${historyKindLabel(entry)}${from === null ? "" : ` from ${from}`}${to === null ? "" : ` to ${to}`}`,
-        cost: `data loss: ${loss ?? "unknown"}`,
+        cost: isPredicted
+          ? `predicted data loss: ${predictedLoss.words}`
+          : `data loss: ${actualLossLabel(entry) ?? "unknown"}`,
         remedy: `bring ${from ?? "the failed site"} back${cause === null ? "" : ` (${cause})`}; 'outlast history' has the details`,
       };
     });

@@ -107,7 +107,7 @@ async function installWatcher({ network, postgresqlVersion }: ServerLab): Promis
     );
   await type(`${install} --dry-run`);
   assert.equal(await installed(), "");
-  assert.match(await page.try("tester", install.replace("hunter2", "wrong")), /NOT_LET_IN/);
+  assert.match(await page.try("tester", install.replace("hunter2", "wrong")), /WRONG_PASSWORD/);
   assert.match(await type(install), /as dba/);
   assert.doesNotMatch(
     await type("systemctl cat outlast-watch-shop; ps ax; journalctl -u outlast-watch-shop"),
