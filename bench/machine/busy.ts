@@ -19,6 +19,7 @@ const UNTIMED = [
   "safety",
   "simulation",
   "volume-kills",
+  "watch-year",
 ];
 /** The name of a result may continue with the benchmark's variant, as in "backup-histories-15". */
 export const isTimed = (bench: string): boolean =>
