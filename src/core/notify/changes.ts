@@ -13,8 +13,8 @@ export interface Observation {
   readonly cost: string;
   /** An event is about to happen, so one message can tell it all. */
   readonly isSettling?: boolean;
-  /** `problems` may be incomplete, so none that was reported has ended. */
-  readonly keepsReported?: boolean;
+  /** `problems` may be incomplete, so none that was reported has ended, or none of those that the function selects. */
+  readonly keepsReported?: boolean | ((problem: ProblemJson) => boolean);
 }
 
 export interface NotifyTiming {
@@ -90,11 +90,13 @@ export function sight(
     isOpen(entry) ? [[key, entry.problem] as const] : [],
   );
   const earlier = [...(previous?.problems ?? [])].map(([key, { problem }]) => [key, problem] as const);
+  const { keepsReported = false } = observation;
+  const isKept = typeof keepsReported === "boolean" ? () => keepsReported : keepsReported;
   const problems = new Map<string, Sighting>();
   for (const [key, problem] of new Map([...open, ...earlier, ...present])) {
     const [last, isPresent] = [
       previous?.problems.get(key),
-      present.has(key) || (observation.keepsReported === true && isOpen(reported.problems[key])),
+      present.has(key) || (isKept(problem) && isOpen(reported.problems[key])),
     ];
     const changedMs = last?.isPresent === isPresent ? Math.min(last.changedMs, nowMs) : nowMs;
     const entry = reported.problems[key];
@@ -142,6 +144,8 @@ export function changesSince(
     ({ id, at }) => !isHeld && Date.parse(at) >= reported.sinceMs && !reported.events.includes(id),
   );
   const waitMs = events.length > 0 ? Math.min(WITH_EVENT_MS, settleMs) : settleMs;
+  // An event's message says that all is well again, so a problem that comes back after it must be news.
+  const quietMs = events.length > 0 ? waitMs : flapMs;
   const serial = reported.serial + 1;
   const [began, ended]: [NotifiedProblem[], NotifiedProblem[]] = [[], []];
   const changed: Record<string, ReportedProblem> = {};
@@ -158,7 +162,7 @@ export function changesSince(
         state: isBack ? "flapping" : "open",
       };
       began.push({ ...problem, returns });
-    } else if (wasOpen && !isPresent && atMs - changedMs >= (entry.state === "flapping" ? flapMs : waitMs)) {
+    } else if (wasOpen && !isPresent && atMs - changedMs >= (entry.state === "flapping" ? quietMs : waitMs)) {
       changed[key] = { problem, serial, atMs, state: "ended" };
       ended.push({ ...problem, returns });
     }

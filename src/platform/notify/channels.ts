@@ -20,8 +20,7 @@ export interface DeliveryContext {
 }
 
 const TIMEOUT_MS = 10_000;
-/** A message may be waiting behind it. */
-const HEARTBEAT = { json: null, timeoutMs: 3_000, retryDelaysMs: [] };
+const BRIEFLY = { timeoutMs: 3_000, retryDelaysMs: [] };
 
 export const channelsOf = ({ webhookFile, command }: NotifySpec): Channel[] =>
   CHANNELS.filter((channel) => (channel === "webhook" ? webhookFile : command) !== undefined);
@@ -81,9 +80,10 @@ export function deliver(
   );
 }
 
-/** Like `deliver`. Does nothing if the setting has no heartbeat. */
+/** Like `deliver`. Does nothing if the setting has no heartbeat. `isRepeated`: another follows soon, and a message may be waiting. */
 export const sendHeartbeat = async (
   { spec, clock }: DeliveryContext,
   signal: AbortSignal,
+  isRepeated = false,
 ): Promise<string | null> =>
-  spec.heartbeatFile === undefined ? null : await callUrlIn(spec.heartbeatFile, HEARTBEAT, clock, signal);
+  spec.heartbeatFile === undefined ? null : await callUrlIn(spec.heartbeatFile, { json: null, ...(isRepeated ? BRIEFLY : { timeoutMs: TIMEOUT_MS }) }, clock, signal);

@@ -215,3 +215,17 @@ test("a long message stays one chat post", async (t) => {
   });
   assert.match(receiver.messages()[0].text, /^```\n[^`]{1,3900}\nmessage \w+\n```$/);
 });
+
+test("after a message that an outage is over, the next one is told even if its problem was flapping", async (t) => {
+  const { receiver, pass, clock } = await setUp(t);
+  const events = [];
+  for (const id of ["1", "2"]) {
+    await pass(30, { problems: [DOWN], events });
+    await pass(15, { events, isSettling: true });
+    events.push({ id, at: clock.wall(), what: "it is over", cost: "none", remedy: "see postgres://a:hunter2@db/x" });
+    await pass(60, { events });
+  }
+  await pass(60, { problems: [DOWN], events });
+  assert.equal(titles(receiver.messages()).at(-1), "shop: TARGET_UNAVAILABLE began: db");
+  assert.doesNotMatch(receiver.bodies.join(), /hunter2/);
+});

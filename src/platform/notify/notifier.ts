@@ -187,11 +187,12 @@ export async function openNotifier(options: NotifierOptions): Promise<Notifier> 
       const isWell =
         shared.isSender &&
         observation.keepsReported !== true &&
+        observation.isSettling !== true &&
         isHealthy(observation.problems) === true &&
         problems().every(({ where }) => where === "heartbeat");
       if (!isWell || clock.nowMs() < heartbeatDueMs || signal.aborted) return;
       const startMs = clock.nowMs();
-      noteFailure("heartbeat", await sendHeartbeat(options, signal));
+      noteFailure("heartbeat", await sendHeartbeat(options, signal, timing !== ONCE));
       heartbeatDueMs = startMs + (failures.has("heartbeat") ? HEARTBEAT_RETRY_MS : HEARTBEAT_MS);
     },
   };

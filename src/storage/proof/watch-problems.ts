@@ -30,22 +30,16 @@ export const outageProblem = (since: string, lastError?: string): Problem =>
   );
 
 function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
-  const { observed, start, end } = day;
   const [reason] = day.result.reasons;
   if (isSilent(day, nowMs))
     return unverified(
       "WATCH_SILENT",
-      `it has reported nothing since ${end ?? start}${reason === undefined ? "" : `, when it had the problem ${reason.code}`}`,
+      `it has reported nothing since ${day.end ?? day.start}${reason === undefined ? "" : `, when it had the problem ${reason.code}`}`,
       "check its host and its service; if it is no longer wanted, run 'outlast watch clean'",
     );
-  if (observed.outageSince !== null) return outageProblem(observed.outageSince);
   return reason === undefined
     ? null
-    : unverified(
-        "CHECK_FAILED",
-        `it cannot do all of its work (${reason.code}): ${reason.message}`,
-        "read the watcher's log",
-      );
+    : unverified("CHECK_FAILED", `it cannot do all of its work (${reason.code}): ${reason.message}`, "read the watcher's log");
 }
 
 function incidentProblem({ objectives, result, start }: ProofRecord, nowMs: number): Problem | null {
@@ -66,7 +60,10 @@ function incidentProblem({ objectives, result, start }: ProofRecord, nowMs: numb
 /** `records` are ordered by their start. */
 export function watchProblems(records: readonly ProofRecord[], nowMs: number): Problem[] {
   const found = [
-    ...activeWatchers(records).map((day) => [day, watcherProblem(day, nowMs)] as const),
+    ...activeWatchers(records).flatMap((day) => {
+      const { outageSince } = day.observed;
+      return [outageSince === null ? null : outageProblem(outageSince), watcherProblem(day, nowMs)].map((problem) => [day, problem] as const);
+    }),
     ...records
       .filter(({ type }) => type === "incident")
       .map((incident) => [incident, incidentProblem(incident, nowMs)] as const),

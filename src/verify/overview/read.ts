@@ -116,9 +116,6 @@ async function readName(
   };
 }
 
-/** Whether a name's directory could not be read at all. */
-export const isUnlisted = ({ damaged }: Proofs): boolean => damaged.some(({ file }) => file.endsWith("/"));
-
 /** The returned function throws RECORDS_UNREADABLE. */
 export function overviewReader(location: RecordsLocation, cacheDirectory: string) {
   const directory = join(cacheDirectory, "overviews");

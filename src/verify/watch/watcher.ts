@@ -253,7 +253,7 @@ export function createWatcher(options: WatcherOptions) {
         problems: [...(isFailing() ? [outageProblem(since, lastError)] : []), ...problems.values()],
         events,
         cost: isFailing()
-          ? `no write has succeeded for ${formatLongDuration(wallMs() - (outage?.startMs ?? 0))}`
+          ? `writes have been failing for ${formatLongDuration(wallMs() - (outage?.startMs ?? 0))}`
           : "writes succeed",
         isSettling: outage !== null && !isFailing(),
       };

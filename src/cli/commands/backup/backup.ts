@@ -27,7 +27,7 @@ import { parseDurationMs } from "../../../core/text/units.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { serviceManager } from "../../../platform/runtime/service-manager.ts";
 import { runBackupSchedulers } from "../../../storage/backup/scheduler/run-schedulers.ts";
-import { type ScheduleOverrides, validBackupName } from "../../../storage/backup/selection.ts";
+import { type BackupSelection, type ScheduleOverrides, validBackupName } from "../../../storage/backup/selection.ts";
 import {
   selectBackups,
   deletedOption,
@@ -111,10 +111,10 @@ async function run(
 ): Promise<void> {
   const manager = serviceManager();
   const signal = interruptSignal();
-  const selection = await selectBackups(options);
-  const schedule = () => runBackupSchedulers(address, options, selection, manager, signal);
-  if (options.notify === undefined) return await schedule();
-  await (await import("./notifications.ts")).whileNotifying(options.notify, selection, options, schedule);
+  const { notify } = options;
+  const schedule = (selection: BackupSelection) => runBackupSchedulers(address, options, selection, manager, signal);
+  if (notify === undefined) return await schedule(await selectBackups(options));
+  await (await import("./notifications.ts")).whileNotifying({ ...options, notify }, schedule);
 }
 
 async function list(options: ListOptions): Promise<void> {
@@ -231,10 +231,10 @@ export function build(): Command {
     .addOption(notifyOption())
     .action(async (url: string | undefined, options: NowOptions) => {
       const name = options.name === undefined ? null : validBackupName(options.name, "--name");
-      const selection = await selectBackups(options);
-      const backUp = () => takeBackupNow(selection, url, name, options.expendable);
-      if (options.notify === undefined) return await backUp();
-      await (await import("./notifications.ts")).notifyingOutcome(options.notify, selection, backUp);
+      const { notify } = options;
+      const backUp = (selection: BackupSelection) => takeBackupNow(selection, url, name, options.expendable);
+      if (notify === undefined) return await backUp(await selectBackups(options));
+      await (await import("./notifications.ts")).notifyingOutcome({ ...options, notify }, backUp);
     });
   add("run", "Archive WAL or binlogs continuously, and take base backups on a schedule")
     .addArgument(address())

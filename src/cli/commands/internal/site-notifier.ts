@@ -86,11 +86,14 @@ async function run(options: Options): Promise<void> {
   let isSender = false;
   /** Only the sender reads them. */
   let stored: StoredFacts | null = null;
+  /** The latest complete reading, whose problems have not ended just because the next one fails. */
+  let known: StoredFacts | null = null;
+  let senderSinceMs = clock.nowMs();
 
   async function pollStored(): Promise<void> {
     for (; !signal.aborted; await clock.sleep(stored === null ? POLL_MS : BACKUPS_POLL_MS, signal)) {
       if (!isSender) {
-        stored = null;
+        [stored, known, senderSinceMs] = [null, null, clock.nowMs()];
         continue;
       }
       const atMs = clock.nowMs();
@@ -100,6 +103,7 @@ async function run(options: Options): Promise<void> {
         ? { proofs: await readProofsOf(() => planProofSubject(plan), signal), proofsAtMs: atMs }
         : null;
       stored = { ...(proofs ?? (stored as StoredFacts)), backups, atMs };
+      if (!isUnread(stored)) known = stored;
     }
   }
 
@@ -111,13 +115,12 @@ async function run(options: Options): Promise<void> {
         readSites(),
       ]);
       ({ isSender } = shared);
-      const proof = planProofStatus(plan, status, stored?.proofs ?? null);
+      const problemsWith = (facts: StoredFacts | null) =>
+        reportProblems({ status, backups: facts?.backups ?? null, proof: planProofStatus(plan, status, facts?.proofs ?? null) });
       // The notifier adds its own failures, which it tells only through the channels that work.
-      const problems = reportProblems({ status, backups: stored?.backups ?? null, proof }).filter(
-        ({ code, where }) => code !== "NOTIFY_FAILED" || where !== site,
-      );
+      const problems = [...new Set([known, stored])].flatMap(problemsWith).filter(({ code, where }) => code !== "NOTIFY_FAILED" || where !== site);
       if (stored !== null && clock.nowMs() - stored.atMs >= STALE_MS) problems.push(STALE);
-      const keepsReported = stored === null || isUnread(stored) || status.phase !== "serving";
+      const keepsReported = (known === null && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
       const observation = { problems, cost: costOf(status), keepsReported, ...(await readEvents(status)) };
       if (signal.aborted) return;
       await notifier.step(observation, signal, shared);

@@ -5,6 +5,7 @@ import { OutlastError } from "../../../core/outcome.ts";
 import {
   isHealthy,
   type Problem,
+  type ProblemJson,
   problemFromFailure,
   problemJson,
   problemLines,
@@ -26,7 +27,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { parseRecordsLocation } from "../../../storage/proof/location.ts";
 import { readProofs } from "../../../storage/proof/store.ts";
 import { historyPage, overviewPage } from "../../../verify/overview/page.ts";
-import { isUnlisted, overviewReader } from "../../../verify/overview/read.ts";
+import { overviewReader } from "../../../verify/overview/read.ts";
 import {
   describeStates,
   type OverviewRow,
@@ -68,7 +69,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
   });
   const readNames = overviewReader(location, defaultCacheDirectory());
   let current = { at: clock.wall(), rows: [] as readonly OverviewRow[], failure: null as Problem | null };
-  let hasUnlisted = false;
+  let damagedNames: readonly string[] = [];
 
   /** After a failure, the earlier rows stay, so that their problems do not seem to have ended. */
   async function read(): Promise<void> {
@@ -78,7 +79,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
         readNames(Date.parse(at), bounded),
       );
       const rows = overviewRows(location, names, Date.parse(clock.wall()));
-      hasUnlisted = [...names.values()].some(isUnlisted);
+      damagedNames = [...names].flatMap(([name, { damaged }]) => (damaged.length > 0 ? name : []));
       current = { at, rows, failure: rows.length === 0 ? EMPTY : null };
     } catch (cause) {
       if (!(cause instanceof OutlastError)) throw cause;
@@ -103,7 +104,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
     problems: [...readingProblems(), ...overviewProblems(current.rows)],
     events: [],
     cost: describeStates(current.rows) || "nothing is known",
-    keepsReported: current.failure !== null || hasUnlisted,
+    keepsReported: current.failure !== null || (({ place }: ProblemJson) => damagedNames.some((name) => place?.includes(name) === true)),
   });
   function view() {
     const { rows } = current;
