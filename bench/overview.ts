@@ -1,6 +1,6 @@
 // Times `outlast status --records` on a year of daily records of 200 names, and of ten times as many, in a directory and in S3 on loopback.
 //
-//   npm run -s bench -- overview [--names 200] [--places directory,s3] [--runs 3]
+//   npm run -s bench -- overview [--names 200] [--larger-in directory,s3] [--runs 3]
 import { mkdirSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -19,11 +19,12 @@ import { chosen } from "./options/chosen.ts";
 
 const { values } = parseArgs({
   options: {
-    places: { type: "string" },
+    "larger-in": { type: "string" },
     names: { type: "string", default: "200" },
     runs: { type: "string", default: "3" },
   },
 });
+const PLACES = ["directory", "s3"] as const;
 const GROWTH = 10;
 const WARM_MAX_MS = 2_000;
 const DAILY = { timing: { kind: "cron", pattern: "0 3 * * *", timeZone: "UTC" }, graceMs: DAY_MS } as const;
@@ -50,7 +51,7 @@ for (const nameCount of [Number(values.names), GROWTH * Number(values.names)]) {
   await using root = await mkdtempDisposable(join(tmpdir(), "outlast-bench-"));
   const directory = join(root.path, "records");
   writeYears(directory, nameCount);
-  for (const place of chosen(values, "places", ["directory", "s3"] as const)) {
+  for (const place of nameCount === Number(values.names) ? PLACES : chosen(values, "larger-in", PLACES)) {
     const address = `127.0.0.1:${await freePort()}`;
     await using minio = place === "s3" ? await startMinio(address, root.path, signal) : null;
     await minio?.mc("mb", "--region", "eu-west-1", "m/plain");

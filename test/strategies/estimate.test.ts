@@ -120,8 +120,8 @@ test("a restore grows with the data and the log, at the slower of the measured r
   const extraMs = async (workload: object, backup = {}) =>
     Number((await estimate(changed(plan, { workload, backup }))).rto.dns.expectedMs) -
     Number(empty.rto.dns.expectedMs);
-  assert.equal(await extraMs({ dataBytes: 100e9 }), 900_000);
-  assert.equal(await extraMs({ dataBytes: 100e9 }, { bandwidthBitsPerSecond: 10e9 }), 900_000);
+  assert.equal(await extraMs({ dataBytes: 100e9 }), 300_000);
+  assert.equal(await extraMs({ dataBytes: 100e9 }, { bandwidthBitsPerSecond: 10e9 }), 300_000);
   assert.equal(await extraMs({ dataBytes: 100e9 }, { bandwidthBitsPerSecond: 1e8 }), 8_000_000);
-  assert.equal(await extraMs({ changeBytesPerSecond: 1e6 }), 864_000); // 43.2 GB in half a day
+  assert.equal(await extraMs({ changeBytesPerSecond: 1e6 }), 172_800); // 43.2 GB in half a day
 });

@@ -67,7 +67,12 @@ export function notification(parts: Omit<Notification, "kind" | "title" | "omitt
   const [began, ended] = [listed(parts.began), listed(parts.ended)];
   const events = parts.events
     .slice(-LISTED_MAX)
-    .map((event) => ({ ...event, what: cleaned(event.what), cost: cleaned(event.cost), remedy: cleaned(event.remedy) }));
+    .map((event) => ({
+      ...event,
+      what: cleaned(event.what),
+      cost: cleaned(event.cost),
+      remedy: cleaned(event.remedy),
+    }));
   const summary = ({ length }: readonly unknown[], [first]: readonly NotifiedProblem[], verb: string) =>
     first &&
     (length === 1

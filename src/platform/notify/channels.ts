@@ -86,4 +86,11 @@ export const sendHeartbeat = async (
   signal: AbortSignal,
   isRepeated = false,
 ): Promise<string | null> =>
-  spec.heartbeatFile === undefined ? null : await callUrlIn(spec.heartbeatFile, { json: null, ...(isRepeated ? BRIEFLY : { timeoutMs: TIMEOUT_MS }) }, clock, signal);
+  spec.heartbeatFile === undefined
+    ? null
+    : await callUrlIn(
+        spec.heartbeatFile,
+        { json: null, ...(isRepeated ? BRIEFLY : { timeoutMs: TIMEOUT_MS }) },
+        clock,
+        signal,
+      );

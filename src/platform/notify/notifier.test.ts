@@ -222,7 +222,13 @@ test("after a message that an outage is over, the next one is told even if its p
   for (const id of ["1", "2"]) {
     await pass(30, { problems: [DOWN], events });
     await pass(15, { events, isSettling: true });
-    events.push({ id, at: clock.wall(), what: "it is over", cost: "none", remedy: "see postgres://a:hunter2@db/x" });
+    events.push({
+      id,
+      at: clock.wall(),
+      what: "it is over",
+      cost: "none",
+      remedy: "see postgres://a:hunter2@db/x",
+    });
     await pass(60, { events });
   }
   await pass(60, { problems: [DOWN], events });

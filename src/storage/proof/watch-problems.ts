@@ -39,7 +39,11 @@ function watcherProblem(day: WatchedDay, nowMs: number): Problem | null {
     );
   return reason === undefined
     ? null
-    : unverified("CHECK_FAILED", `it cannot do all of its work (${reason.code}): ${reason.message}`, "read the watcher's log");
+    : unverified(
+        "CHECK_FAILED",
+        `it cannot do all of its work (${reason.code}): ${reason.message}`,
+        "read the watcher's log",
+      );
 }
 
 function incidentProblem({ objectives, result, start }: ProofRecord, nowMs: number): Problem | null {
@@ -62,7 +66,9 @@ export function watchProblems(records: readonly ProofRecord[], nowMs: number): P
   const found = [
     ...activeWatchers(records).flatMap((day) => {
       const { outageSince } = day.observed;
-      return [outageSince === null ? null : outageProblem(outageSince), watcherProblem(day, nowMs)].map((problem) => [day, problem] as const);
+      return [outageSince === null ? null : outageProblem(outageSince), watcherProblem(day, nowMs)].map(
+        (problem) => [day, problem] as const,
+      );
     }),
     ...records
       .filter(({ type }) => type === "incident")

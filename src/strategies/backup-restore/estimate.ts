@@ -29,9 +29,9 @@ export const BACKUP_RESTORE_SUMMARY: StrategySummary = {
   standby: "agent only; no data and no database process",
 };
 
-/** The medians of the large restores, without their fixed cost, and of the replays in bench/results/backup-pgbackrest.json. */
-const RESTORE_PER_GIGABYTE_MS = 9_000;
-const REPLAY_PER_GIGABYTE_MS = 20_000;
+/** The median and the slowest of the large restores and replays in bench/results/backup-pgbackrest.json, without what precedes them. */
+const RESTORE_PER_GIGABYTE_MS = { expected: 3_000, worst: 12_000 } as const;
+const REPLAY_PER_GIGABYTE_MS = { expected: 4_000, worst: 13_000 } as const;
 /**
  * Expected: the restore of a nearly empty database (bench/results/predictions.json). Worst: the longest downtime of a
  * small database (12.9 s; docs/explanation/benchmarks.md, "Backup and restore") minus the other terms.
@@ -45,19 +45,24 @@ export function estimateRestore(plan: Plan<BackupRestore>, options?: EstimateOpt
   const sizeText = dataBytes === null ? "an empty database" : formatDataSize(dataBytes);
   const replaysLog =
     plan.backup !== undefined && minimumRpoMs(plan.workload.engine, plan.backup.schedule) === 0;
-  const terms = (predictionCase: PredictionCase) => [
-    term(
-      "prepare restore",
-      RESTORE_FIXED_MS[predictionCase],
-      "the fixed cost of a restore, whatever its size",
-    ),
-    term(
-      "restore",
-      (perGigabyteMs * (dataBytes ?? 0)) / GIGABYTE,
-      `${sizeText} at ${formatDuration(perGigabyteMs)} per GB`,
-    ),
-    ...(replaysLog ? replayTerms(plan, Math.max(perGigabyteMs, REPLAY_PER_GIGABYTE_MS), predictionCase) : []),
-  ];
+  function terms(predictionCase: PredictionCase): PredictedTerm[] {
+    const atLeast = (ratesMs: Readonly<Record<PredictionCase, number>>) =>
+      Math.max(perGigabyteMs, ratesMs[predictionCase]);
+    const restoreMs = atLeast(RESTORE_PER_GIGABYTE_MS);
+    return [
+      term(
+        "prepare restore",
+        RESTORE_FIXED_MS[predictionCase],
+        "the fixed cost of a restore, whatever its size",
+      ),
+      term(
+        "restore",
+        (restoreMs * (dataBytes ?? 0)) / GIGABYTE,
+        `${sizeText} at ${formatDuration(restoreMs)} per GB`,
+      ),
+      ...(replaysLog ? replayTerms(plan, atLeast(REPLAY_PER_GIGABYTE_MS), predictionCase) : []),
+    ];
+  }
   return {
     site: primaryOf(plan).site,
     rto: estimateRto(
@@ -72,14 +77,14 @@ export function estimateRestore(plan: Plan<BackupRestore>, options?: EstimateOpt
       ...(dataBytes === null
         ? ["the RTO omits the time to restore the data: set spec.workload.dataSize"]
         : []),
-      ...(perGigabyteMs === RESTORE_PER_GIGABYTE_MS
+      ...(perGigabyteMs === RESTORE_PER_GIGABYTE_MS.expected
         ? ["the restore is as fast as PostgreSQL's on two cores, with typical data"]
         : ["the restore is limited by spec.backup.bandwidth, and the data does not compress"]),
       ...(!replaysLog
         ? []
         : plan.workload.changeBytesPerSecond === undefined
           ? ["the RTO omits the replay of the log since the last base backup: set spec.workload.changeRate"]
-          : ["the log is replayed as fast as PostgreSQL's after pgbench on two cores"]),
+          : ["the log is replayed as fast as PostgreSQL's on two cores"]),
     ],
   };
 }
@@ -101,7 +106,7 @@ function restoreCost({ workload, backup }: Plan): RestoreEstimate {
   const transferMs = (1_000 * 8 * GIGABYTE) / (backup?.bandwidthBitsPerSecond ?? Number.POSITIVE_INFINITY);
   return {
     fixedMs: RESTORE_FIXED_MS.expected,
-    perGigabyteMs: Math.max(RESTORE_PER_GIGABYTE_MS, Math.round(transferMs)),
+    perGigabyteMs: Math.max(RESTORE_PER_GIGABYTE_MS.expected, Math.round(transferMs)),
     dataBytes: workload.dataBytes ?? null,
   };
 }

@@ -27,7 +27,11 @@ import { parseDurationMs } from "../../../core/text/units.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { serviceManager } from "../../../platform/runtime/service-manager.ts";
 import { runBackupSchedulers } from "../../../storage/backup/scheduler/run-schedulers.ts";
-import { type BackupSelection, type ScheduleOverrides, validBackupName } from "../../../storage/backup/selection.ts";
+import {
+  type BackupSelection,
+  type ScheduleOverrides,
+  validBackupName,
+} from "../../../storage/backup/selection.ts";
 import {
   selectBackups,
   deletedOption,
@@ -112,7 +116,8 @@ async function run(
   const manager = serviceManager();
   const signal = interruptSignal();
   const { notify } = options;
-  const schedule = (selection: BackupSelection) => runBackupSchedulers(address, options, selection, manager, signal);
+  const schedule = (selection: BackupSelection) =>
+    runBackupSchedulers(address, options, selection, manager, signal);
   if (notify === undefined) return await schedule(await selectBackups(options));
   await (await import("./notifications.ts")).whileNotifying({ ...options, notify }, schedule);
 }

@@ -116,11 +116,18 @@ async function run(options: Options): Promise<void> {
       ]);
       ({ isSender } = shared);
       const problemsWith = (facts: StoredFacts | null) =>
-        reportProblems({ status, backups: facts?.backups ?? null, proof: planProofStatus(plan, status, facts?.proofs ?? null) });
+        reportProblems({
+          status,
+          backups: facts?.backups ?? null,
+          proof: planProofStatus(plan, status, facts?.proofs ?? null),
+        });
       // The notifier adds its own failures, which it tells only through the channels that work.
-      const problems = [...new Set([known, stored])].flatMap(problemsWith).filter(({ code, where }) => code !== "NOTIFY_FAILED" || where !== site);
+      const problems = [...new Set([known, stored])]
+        .flatMap(problemsWith)
+        .filter(({ code, where }) => code !== "NOTIFY_FAILED" || where !== site);
       if (stored !== null && clock.nowMs() - stored.atMs >= STALE_MS) problems.push(STALE);
-      const keepsReported = (known === null && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
+      const keepsReported =
+        (known === null && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
       const observation = { problems, cost: costOf(status), keepsReported, ...(await readEvents(status)) };
       if (signal.aborted) return;
       await notifier.step(observation, signal, shared);

@@ -104,7 +104,9 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
     problems: [...readingProblems(), ...overviewProblems(current.rows)],
     events: [],
     cost: describeStates(current.rows) || "nothing is known",
-    keepsReported: current.failure !== null || (({ place }: ProblemJson) => damagedNames.some((name) => place?.includes(name) === true)),
+    keepsReported:
+      current.failure !== null ||
+      (({ place }: ProblemJson) => damagedNames.some((name) => place?.includes(name) === true)),
   });
   function view() {
     const { rows } = current;
