@@ -1,7 +1,7 @@
 // Times `outlast status --records` on a year of daily records of 200 names, and of ten times as many, in a directory and in S3 on loopback.
 //
 //   npm run -s bench -- overview [--names 200] [--larger-in directory,s3] [--runs 3]
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -55,7 +55,9 @@ for (const nameCount of [Number(values.names), GROWTH * Number(values.names)]) {
     const address = `127.0.0.1:${await freePort()}`;
     await using minio = place === "s3" ? await startMinio(address, root.path, signal) : null;
     await minio?.mc("mb", "--region", "eu-west-1", "m/plain");
-    await minio?.mc("mirror", "--quiet", directory, "m/plain/all");
+    // One call for all would exceed its time limit.
+    for (const name of minio === null ? [] : readdirSync(directory))
+      await minio?.mc("mirror", "--quiet", join(directory, name), `m/plain/all/${name}`);
     const location = minio === null ? directory : `s3:http://${address}/plain/all`;
     const env = { ...KEYS, OUTLAST_CACHE: join(root.path, "cache") };
     const timesMs: number[] = [];
