@@ -1,5 +1,6 @@
 // Reads and writes proof records and schedules: one JSON file each, as NAME/ID.json in a directory or under an S3 prefix. Nothing here
 // deletes a file, and backup retention does not know the location.
+import { addAbortListener } from "node:events";
 import { chmod, chown, readdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { formatRepositoryLocation } from "../../core/backup.ts";
@@ -24,7 +25,7 @@ import { type BucketLocation, openBucket } from "../backup/s3/bucket.ts";
 import { forEachConcurrently } from "../../platform/runtime/for-each-concurrently.ts";
 import { decodeProof, encodeProof, fileOf, type ProofDocument } from "./encoding.ts";
 import { readRemedy, writeRemedy } from "./remedies.ts";
-import { whenAborted } from "../../platform/runtime/aborted.ts";
+import { serialQueue } from "../../platform/runtime/serial-queue.ts";
 import { foreignOwner } from "../../platform/runtime/files/file-owner.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 
@@ -94,8 +95,7 @@ const directoryFiles = (root: string): RecordFiles => ({
   },
 });
 
-/** The operation that is running in each directory. */
-const running = new Map<string, Promise<unknown>>();
+const queues = new Map<string, ReturnType<typeof serialQueue>>();
 
 /**
  * A call to a network file system can hang, and cannot be cancelled. The caller stops waiting when `signal` aborts, and no other call
@@ -103,16 +103,17 @@ const running = new Map<string, Promise<unknown>>();
  */
 function oneAtATime(root: string, signal: AbortSignal): RecordFiles {
   const files = directoryFiles(root);
-  const aborted = whenAborted(signal);
+  const inTurn = queues.get(root) ?? serialQueue();
+  queues.set(root, inTurn);
   async function guarded<T>(operation: () => Promise<T>): Promise<T> {
-    while (running.has(root) && !signal.aborted) await Promise.race([running.get(root), aborted]);
-    signal.throwIfAborted();
-    const result = operation();
-    const ended = Promise.allSettled([result]).then(() => running.delete(root));
-    running.set(root, ended);
-    await Promise.race([ended, aborted]);
-    signal.throwIfAborted();
-    return await result;
+    // A promise that all calls share would retain each of their results.
+    const aborted = Promise.withResolvers<never>();
+    using _listener = addAbortListener(signal, () => aborted.reject(signal.reason));
+    const result = inTurn(() => {
+      signal.throwIfAborted();
+      return operation();
+    });
+    return await Promise.race([result, aborted.promise]);
   }
   return {
     names: () => guarded(() => files.names()),
