@@ -1,10 +1,11 @@
 // Reads the `notify` setting of a plan, of a rehearsal file, or of a file that has nothing else.
 import type { NotifySpec } from "../core/notify/message.ts";
 import { usageError } from "../core/outcome.ts";
+import { errorMessage } from "../platform/runtime/error-message.ts";
+import { readUserText } from "../platform/runtime/files/files.ts";
 import { isMap } from "../platform/yaml/fields.ts";
 import { formatYamlFinding } from "../platform/yaml/finding.ts";
 import { type LocatedDocument, readYaml } from "../platform/yaml/read-yaml.ts";
-import { readPlanText } from "./load.ts";
 import { notifySchema } from "./schema/notify.ts";
 
 function find(raw: unknown): LocatedDocument {
@@ -17,7 +18,14 @@ function find(raw: unknown): LocatedDocument {
 
 /** Throws (exit 2) if the file has no valid setting. */
 export async function loadNotifySpec(file: string): Promise<NotifySpec> {
-  const { value, findings } = readYaml(await readPlanText(file), file, "a notify setting", notifySchema, {
+  const text = await readUserText(file).catch((cause: unknown) => {
+    throw usageError(
+      `the notify setting cannot be read: ${errorMessage(cause)}`,
+      file,
+      "check the path, and the file's permissions",
+    );
+  });
+  const { value, findings } = readYaml(text, file, "a notify setting", notifySchema, {
     find,
   });
   if (value !== null && findings().length === 0) return value;

@@ -51,7 +51,7 @@ function rowCells({
   problems,
 }: OverviewRow): Html {
   const [tone, label] = STATES[state];
-  return html`<th scope="row"><a href="?name=${encodeURIComponent(name)}">${name}</a></th><td><span class="badge ${tone}">${label}</span>${problems[0] === undefined ? null : html`<div class="note">${problems[0].what}</div>`}</td><td data-name="Last test">${lastTest === null ? "-" : `${formatMinute(lastTest.at)}, ${lastTest.outcome}`}</td>${figureCell("RTO", rto)}${figureCell("RPO or data age", rpo)}<td data-name="Next due">${nextDue === null ? "-" : formatMinute(nextDue)}</td><td data-name="Incidents">${incidents}${availability === null ? null : `, ${formatAvailability(availability)} available`}</td>`;
+  return html`<th scope="row"><a href="?name=${encodeURIComponent(name)}">${name}</a></th><td><span class="badge ${tone}">${label}</span>${problems[0] === undefined ? null : html`<div class="note">${problems[0].what}</div>`}</td><td data-name="Last test">${lastTest === null ? "-" : `${formatMinute(lastTest.at)}, ${lastTest.outcome}`}</td>${figureCell("RTO", rto)}${figureCell("RPO or data age", rpo)}<td data-name="Next due">${nextDue === null ? "-" : formatMinute(nextDue)}</td><td data-name="Incidents">${incidents}${availability === null ? null : ` (${formatAvailability(availability)} available)`}</td>`;
 }
 
 const TITLES = ["Name", "State", "Last test", "RTO", "RPO or data age", "Next due", "Incidents"];

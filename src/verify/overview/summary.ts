@@ -54,7 +54,10 @@ export interface OverviewRow {
 
 export const INCIDENT_DAYS = 30;
 const STATES = [...PROBLEM_SEVERITIES, "healthy"] as const;
-const OBJECTIVE_NAMES = { rtoMs: /^(?:RTO|recovery time)$/i, rpoMs: /^(?:RPO|data loss)/i } as const;
+const OBJECTIVE_NAMES = {
+  rtoMs: /^(?:RTO|recovery time)$/i,
+  rpoMs: /^(?:RPO|recovery point|data loss)/i,
+} as const;
 
 /** `series` has the runs of one test, or the incidents of one watcher. */
 function figureOf(series: readonly ProofRecord[], field: keyof typeof OBJECTIVE_NAMES): Figure {

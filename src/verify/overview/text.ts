@@ -37,7 +37,7 @@ export function overviewText(rows: readonly OverviewRow[]): string {
     withTrend(rto),
     withTrend(rpo),
     nextDue === null ? "-" : formatMinute(nextDue),
-    `${incidents}${availability === null ? "" : `, ${formatAvailability(availability)} available`}`,
+    `${incidents}${availability === null ? "" : ` (${formatAvailability(availability)} available)`}`,
   ]);
   const table = textTable(
     titles.map((title) => ({ title })),

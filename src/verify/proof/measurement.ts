@@ -28,6 +28,6 @@ export function measurementProof(name: string, result: DrillResult, end: string 
     result:
       hadFault || outcome === "failed"
         ? { ...facts.result, outcome }
-        : { ...facts.result, outcome: "inconclusive", reasons: [NO_FAULT] },
+        : { ...facts.result, outcome: "inconclusive", rtoMs: null, rpoMs: null, reasons: [NO_FAULT] },
   });
 }

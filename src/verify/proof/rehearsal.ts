@@ -127,20 +127,18 @@ export const unfinishedRehearsalProof = (
     versions: { engines: [], configuration: subject.configuration },
   });
 
-/** What a notification says of a run. It has only the reasons of its record, which quote no row. */
-export function rehearsalObservation({
-  outcome,
-  reasons = [],
-  rtoMs = null,
-  rpoMs = null,
-}: ProofFacts["result"]): Observation {
+/** What a notification says of a run. It has only the reasons of its record, which quote no row. `details` says where the rest is. */
+export function rehearsalObservation(
+  { outcome, reasons = [], rtoMs = null, rpoMs = null }: ProofFacts["result"],
+  details: string,
+): Observation {
   const why = reasons.map(({ message }) => message).join(" ");
-  const remedy = "read the rehearsal's report or log, remove the cause, and run it again";
+  const remedy = `read ${details}, remove the cause, and run the rehearsal again`;
   if (outcome === "passed")
     return {
       problems: [],
       events: [],
-      cost: `the backup was restored in ${formatLongDuration(rtoMs)}, with data that was ${formatLongDuration(rpoMs)} old`,
+      cost: `the backup was restored in ${formatLongDuration(rtoMs)}${rpoMs === null ? "" : `, with data that was ${formatLongDuration(rpoMs)} old`}`,
     };
   const problem =
     outcome === "failed"

@@ -67,7 +67,7 @@ async function openSession(request: WatchRequest, stack: AsyncDisposableStack) {
       4,
       `another process watches ${name} on this host`,
       directory,
-      "stop it first, or choose another --name",
+      "stop it first; a second watch needs another --name",
     );
   const text = await readText(file).catch(failed);
   const stored = text === null ? null : watchStateSchema.safeParse(parseJsonOrNull(text)).data;
@@ -98,7 +98,7 @@ async function openSession(request: WatchRequest, stack: AsyncDisposableStack) {
   };
 }
 
-/** A first start needs a target that works. A later one does not, because it may fall into an outage. */
+/** A first start needs a target and a records location that work. A later one does not, because it may fall into an outage. */
 export async function openWatch(request: WatchRequest, stack: AsyncDisposableStack, signal: AbortSignal) {
   const { stored, prefix, subject, openRun, saveState, storeRecords } = await openSession(request, stack);
   const { log, deadlineMs, objectives } = request;
@@ -107,6 +107,9 @@ export async function openWatch(request: WatchRequest, stack: AsyncDisposableSta
   const run = { name: runName(prefix, startMs), startMs, acknowledged: [] };
   await using target = await openRun(run.name);
   async function begin(): Promise<WatchState> {
+    await withTimeout(STORE_TIMEOUT_MS, signal, (bounded) =>
+      readProofs(request.location, bounded, request.name),
+    );
     const { product, writesTo, readOnly, durability } = orThrow(
       await withTimeout(REQUEST_MS, signal, (bounded) => target.inspect(bounded)),
     );

@@ -154,5 +154,6 @@ test("a rehearsal that fails is told once, without its rows, and so is its next 
     [receiver.messages().map(({ title }) => title.split(": ")[1]), receiver.heartbeats],
     [["PROOF_FAILED began", "PROOF_FAILED ended"], 2],
   );
-  assert.doesNotMatch(receiver.bodies.join(), /private-/);
+  assert.doesNotMatch(receiver.bodies.join(), /private-|unknown old/);
+  assert.match(receiver.messages()[0].began[0].remedy, /report\.html on /);
 });

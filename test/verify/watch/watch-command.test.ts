@@ -1,6 +1,6 @@
 // `outlast watch` and `outlast measure` on a real PostgreSQL, as their records reach the overview and the audit report.
 import assert from "node:assert/strict";
-import { mkdir, mkdtempDisposable, readFile } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -41,6 +41,8 @@ test("an outage with lost writes is told, reported and shown, also by a watcher 
     );
   const before = await server.contents();
 
+  const mistyped = await outlast("watch", url, "--name", "shop", "--records", `${records}x`);
+  assert.deepEqual([mistyped.code, await server.contents()], [3, before]);
   await using first = await watch();
   await until("writes are acknowledged", 60_000, async () => (await state()).days?.[0]?.availableMs > 4_000);
   assert.equal((await outlast("watch", url, ...named)).code, 4);
@@ -73,6 +75,22 @@ test("an outage with lost writes is told, reported and shown, also by a watcher 
     "5000",
   );
   assert.equal(measured.code, 0, measured.stdout + measured.stderr);
+  await outlast(
+    "measure",
+    url,
+    "--name",
+    "idle",
+    "--records",
+    records,
+    "--duration",
+    "2",
+    "--objective",
+    "rto 30s, rpo 0",
+  );
+  const { items } = JSON.parse((await outlast("status", "--records", records, "-o", "json")).stdout).status;
+  const { state: idleState, rto, rpo } = items.find(({ name }: { name: string }) => name === "idle");
+  assert.deepEqual([idleState, rto.ms, rpo.objectiveMs], ["unknown", null, 0]);
+  await rm(join(records, "idle"), { recursive: true });
   assert.equal((await outlast("watch", "clean", url, ...named)).code, 0);
   assert.deepEqual(await server.contents(), before);
   const today = new Date().toISOString().slice(0, 10);

@@ -1,4 +1,5 @@
 // `outlast rehearse`: restores backups into an isolated environment, starts the application and checks it; docs/how-to/rehearse.md.
+import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import type { ProofRecord } from "../../../core/api/proof-record.ts";
@@ -147,10 +148,10 @@ async function run(backup: string | undefined, options: Options, command: Comman
     pending?.finish([record]) ?? storeRecords(about, file, [record], clock);
   let told = { name: "rehearsal", notify: options.notify as string | NotifySpec | undefined };
   /** An interruption is no news. */
-  async function tell(result: ProofFacts["result"]): Promise<void> {
+  async function tell(result: ProofFacts["result"], details: string): Promise<void> {
     if (told.notify === undefined || signal.aborted) return;
     const notifier = await notifierOf(told.notify, { name: told.name, of: "rehearsal", timing: ONCE });
-    await notifier.step(rehearsalObservation(result), signal);
+    await notifier.step(rehearsalObservation(result, `${details} on ${hostname()}`), signal);
   }
   async function begin() {
     const selected = await selectRehearsal(backup, options, command, (loaded, name, notify) => {
@@ -179,7 +180,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
     const facts = { start, end: clock.wall(), result: resultOfError(cause, "not-started") };
     if (subject !== null)
       await store(subject, unfinishedRehearsalProof(subject, facts)).catch(warnIfNotStored(printProgress));
-    await tell(facts.result);
+    await tell(facts.result, "its log");
     throw cause;
   });
   const { schedules, enterCommand } = rehearsal;
@@ -194,7 +195,10 @@ async function run(backup: string | undefined, options: Options, command: Comman
   try {
     if (subject !== null) await store(subject, rehearsalProof(subject, result, clock.wall()));
   } finally {
-    await using _telling = { [Symbol.asyncDispose]: () => tell(rehearsalOutcome(result.status)) };
+    await using _telling = {
+      [Symbol.asyncDispose]: () =>
+        tell(rehearsalOutcome(result.status), resolve(options.reports, metadata.id, "report.html")),
+    };
     await report(result, options);
   }
   process.exitCode = EXIT_CODES[result.status.outcome];
