@@ -65,14 +65,12 @@ const listed = (problems: readonly NotifiedProblem[]): NotifiedProblem[] =>
 
 export function notification(parts: Omit<Notification, "kind" | "title" | "omitted">): Notification {
   const [began, ended] = [listed(parts.began), listed(parts.ended)];
-  const events = parts.events
-    .slice(-LISTED_MAX)
-    .map((event) => ({
-      ...event,
-      what: cleaned(event.what),
-      cost: cleaned(event.cost),
-      remedy: cleaned(event.remedy),
-    }));
+  const events = parts.events.slice(-LISTED_MAX).map((event) => ({
+    ...event,
+    what: cleaned(event.what),
+    cost: cleaned(event.cost),
+    remedy: cleaned(event.remedy),
+  }));
   const summary = ({ length }: readonly unknown[], [first]: readonly NotifiedProblem[], verb: string) =>
     first &&
     (length === 1

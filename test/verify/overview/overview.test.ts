@@ -100,7 +100,7 @@ test("a failed, an overdue and a recovered test, and a silent watcher, each send
     ],
   );
   assert.deepEqual([code, receiver.heartbeats], [1, 1]);
-  assert.match(stdout, /^late +failing.*\ndb +unknown.*90 % available\nfine +healthy.*\nshop +healthy/m);
+  assert.match(stdout, /^late +failing.*\ndb +unknown.*\(90 % available\)\nfine +healthy.*\nshop +healthy/m);
 
   await rm(location.path, { recursive: true });
   assert.equal((await status()).code, 5);
