@@ -116,6 +116,10 @@ async function readName(
   };
 }
 
+/** Whether the name's directory, or a file that is newer than all of its records, cannot be read. */
+export const lacksLatest = ({ records, damaged }: Proofs): boolean =>
+  damaged.some(({ file }) => records.every((record) => fileOf(record) < file));
+
 /** The returned function throws RECORDS_UNREADABLE. */
 export function overviewReader(location: RecordsLocation, cacheDirectory: string) {
   const directory = join(cacheDirectory, "overviews");

@@ -1,5 +1,5 @@
 // Implements --notify for `outlast backup run` and `outlast backup now`; docs/how-to/notify.md.
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import type { NotifyTiming } from "../../../core/notify/changes.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import { isHealthy, type Problem, problemFromFailure } from "../../../core/problem.ts";
@@ -24,7 +24,11 @@ const open = (
 ): Promise<Notifier> =>
   notifierOf(notify, {
     name: `backups of ${workload ?? (file === undefined ? "all databases" : basename(file))}`,
-    of: JSON.stringify([command, file, repository]),
+    of: JSON.stringify([
+      command,
+      file && resolve(file),
+      repository?.includes(":") === false ? resolve(repository) : repository,
+    ]),
     timing,
   });
 

@@ -52,8 +52,15 @@ interface StoredFacts {
   readonly proofsAtMs: number;
 }
 
-const isUnread = ({ backups, proofs }: StoredFacts): boolean =>
-  (backups !== null && "unknown" in backups) || (proofs !== null && "code" in proofs);
+const isUnknown = (backups: PlanBackupStatus | null): boolean => backups !== null && "unknown" in backups;
+const isUnreadable = (proofs: ProofReading | null): boolean => proofs !== null && "code" in proofs;
+
+/** Keeps the earlier reading of whatever cannot be read now. */
+const knownAfter = (known: StoredFacts | null, read: StoredFacts): StoredFacts => ({
+  ...read,
+  backups: known !== null && isUnknown(read.backups) ? known.backups : read.backups,
+  proofs: known !== null && isUnreadable(read.proofs) ? known.proofs : read.proofs,
+});
 
 const costOf = ({ conditions }: WorkloadStatus): string =>
   conditions.flatMap(({ type, message }) => (type === "PeerReady" ? [] : message)).join("; ");
@@ -86,7 +93,7 @@ async function run(options: Options): Promise<void> {
   let isSender = false;
   /** Only the sender reads them. */
   let stored: StoredFacts | null = null;
-  /** The latest complete reading, whose problems have not ended just because the next one fails. */
+  /** The latest successful readings, whose problems have not ended just because the next one fails. */
   let known: StoredFacts | null = null;
   let senderSinceMs = clock.nowMs();
 
@@ -98,12 +105,13 @@ async function run(options: Options): Promise<void> {
       }
       const atMs = clock.nowMs();
       const backups = (await readBackups?.()) ?? null;
-      const isProofDue = stored === null || isUnread(stored) || atMs - stored.proofsAtMs >= PROOFS_POLL_MS;
+      const isProofDue =
+        stored === null || isUnreadable(stored.proofs) || atMs - stored.proofsAtMs >= PROOFS_POLL_MS;
       const proofs = isProofDue
         ? { proofs: await readProofsOf(() => planProofSubject(plan), signal), proofsAtMs: atMs }
         : null;
       stored = { ...(proofs ?? (stored as StoredFacts)), backups, atMs };
-      if (!isUnread(stored)) known = stored;
+      known = knownAfter(known, stored);
     }
   }
 
@@ -122,12 +130,13 @@ async function run(options: Options): Promise<void> {
           proof: planProofStatus(plan, status, facts?.proofs ?? null),
         });
       // The notifier adds its own failures, which it tells only through the channels that work.
-      const problems = [...new Set([known, stored])]
+      const problems = [known, stored]
         .flatMap(problemsWith)
         .filter(({ code, where }) => code !== "NOTIFY_FAILED" || where !== site);
-      if (stored !== null && clock.nowMs() - stored.atMs >= STALE_MS) problems.push(STALE);
+      if (clock.nowMs() - (stored?.atMs ?? senderSinceMs) >= STALE_MS) problems.push(STALE);
+      const isUnread = known === null || isUnknown(known.backups) || isUnreadable(known.proofs);
       const keepsReported =
-        (known === null && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
+        (isUnread && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
       const observation = { problems, cost: costOf(status), keepsReported, ...(await readEvents(status)) };
       if (signal.aborted) return;
       await notifier.step(observation, signal, shared);

@@ -27,7 +27,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { parseRecordsLocation } from "../../../storage/proof/location.ts";
 import { readProofs } from "../../../storage/proof/store.ts";
 import { historyPage, overviewPage } from "../../../verify/overview/page.ts";
-import { overviewReader } from "../../../verify/overview/read.ts";
+import { lacksLatest, overviewReader } from "../../../verify/overview/read.ts";
 import {
   describeStates,
   type OverviewRow,
@@ -79,7 +79,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
         readNames(Date.parse(at), bounded),
       );
       const rows = overviewRows(location, names, Date.parse(clock.wall()));
-      damagedNames = [...names].flatMap(([name, { damaged }]) => (damaged.length > 0 ? name : []));
+      damagedNames = [...names].flatMap(([name, proofs]) => (lacksLatest(proofs) ? name : []));
       current = { at, rows, failure: rows.length === 0 ? EMPTY : null };
     } catch (cause) {
       if (!(cause instanceof OutlastError)) throw cause;
@@ -106,7 +106,7 @@ export async function showRecordsStatus(options: RecordsStatusOptions, signal: A
     cost: describeStates(current.rows) || "nothing is known",
     keepsReported:
       current.failure !== null ||
-      (({ place }: ProblemJson) => damagedNames.some((name) => place?.includes(name) === true)),
+      (({ place }: ProblemJson) => damagedNames.some((name) => place?.split(/[ :]/).includes(name) === true)),
   });
   function view() {
     const { rows } = current;
