@@ -68,7 +68,7 @@ function pathsOf(name: string) {
 }
 
 /** Pure. */
-export function watchUnitText(
+function watchUnitText(
   { name, targetArgs, watchArgs }: Omit<WatchService, "url" | "location">,
   user: string,
   program: ServiceCommand,
@@ -139,23 +139,19 @@ export async function installWatchService(
 ): Promise<void> {
   const { name, url, targetArgs } = watch;
   const paths = pathsOf(name);
-  // Only root may read the stored connection string, so even a dry run of a change needs it.
   const previous = await readRecord(paths.record);
   if (options.dryRun !== true || previous !== null)
     requireRoot("installing a watcher", "outlast install watch");
   const user = await chooseUser(options.user ?? previous?.user, watch.location);
   const program = { path: LAUNCHER_FILE, nodeDirectory: nodeDirectoryForService(process.execPath) };
   if (options.dryRun !== true && user !== "root") await requireExecutableByOthers(program);
-  const desired = [
-    { path: paths.urlFile, text: `${url}\n`, reader: user },
-    { path: paths.unitFile, text: watchUnitText(watch, user, program) },
+  const urlFile = { path: paths.urlFile, text: `${url}\n`, reader: user };
+  const unit = { path: paths.unitFile, text: watchUnitText(watch, user, program) };
+  const files = await readExistingFiles([unit.path]);
+  const changes = [
+    { action: "file", file: urlFile, isNew: previous === null } as const,
+    ...fileChange(unit, { files, record: previous }),
   ];
-  const files = await readExistingFiles(desired.map(({ path }) => path));
-  const changes = desired.flatMap((file) =>
-    file.path === paths.urlFile
-      ? [{ action: "file", file, isNew: previous === null } as const]
-      : fileChange(file, { files, record: previous }),
-  );
   print(
     `The watcher of ${name} runs as ${user}. ${options.dryRun === true ? "Planned changes" : "Changes"}:`,
   );
@@ -163,7 +159,6 @@ export async function installWatchService(
     print(`  ${describeInstallChange(change)}`);
   if (options.dryRun === true) return;
 
-  const [, unit] = desired as [unknown, { readonly text: string }];
   const digests = [...new Set([unit.text, files[paths.unitFile] ?? unit.text].map(fileDigest))];
   const record: WatchRecord = {
     name,

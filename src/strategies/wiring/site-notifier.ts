@@ -1,5 +1,6 @@
 // Keeps a site's notifier running (`outlast site-notifier`). It is a separate process, so that no receiver, repository or file system that
 // hangs can delay the agent. It reads the plan from its standard input, and prints its state as lines of JSON.
+import { addAbortListener } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { serialize } from "node:v8";
@@ -9,7 +10,6 @@ import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import type { ProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
 import { withParentDeathSignal } from "../../platform/linux/parent-death-signal.ts";
 import type { Told } from "../../platform/notify/notifier.ts";
-import { whenAborted } from "../../platform/runtime/aborted.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import type { Log } from "../../platform/runtime/log.ts";
@@ -81,9 +81,9 @@ export function startSiteNotifier({
       latest = { told: state.told, atMs: clock.nowMs() };
       problems.report("notifier", state.problems);
     });
-    const exit = await Promise.race([child.ended(), whenAborted(stop.signal).then(() => null)]);
-    await child.stop(STOP_MS);
-    return `it exited with ${exit?.signal ?? `code ${exit?.code}`}`;
+    using _listener = addAbortListener(stop.signal, () => void child.stop(STOP_MS));
+    const exit = await child.ended();
+    return `it exited with ${exit.signal ?? `code ${exit.code}`}`;
   }
 
   const running = (async () => {

@@ -55,6 +55,9 @@ interface StoredFacts {
 const isUnknown = (backups: PlanBackupStatus | null): boolean => backups !== null && "unknown" in backups;
 const isUnreadable = (proofs: ProofReading | null): boolean => proofs !== null && "code" in proofs;
 
+const isIncomplete = ({ backups, proofs }: StoredFacts): boolean =>
+  isUnknown(backups) || isUnreadable(proofs);
+
 /** Keeps the earlier reading of whatever cannot be read now. */
 const knownAfter = (known: StoredFacts | null, read: StoredFacts): StoredFacts => ({
   ...read,
@@ -111,7 +114,7 @@ async function run(options: Options): Promise<void> {
         ? { proofs: await readProofsOf(() => planProofSubject(plan), signal), proofsAtMs: atMs }
         : null;
       stored = { ...(proofs ?? (stored as StoredFacts)), backups, atMs };
-      known = knownAfter(known, stored);
+      known = isIncomplete(stored) ? knownAfter(known, stored) : stored;
     }
   }
 
@@ -130,11 +133,11 @@ async function run(options: Options): Promise<void> {
           proof: planProofStatus(plan, status, facts?.proofs ?? null),
         });
       // The notifier adds its own failures, which it tells only through the channels that work.
-      const problems = [known, stored]
+      const problems = [...new Set([known, stored])]
         .flatMap(problemsWith)
         .filter(({ code, where }) => code !== "NOTIFY_FAILED" || where !== site);
       if (clock.nowMs() - (stored?.atMs ?? senderSinceMs) >= STALE_MS) problems.push(STALE);
-      const isUnread = known === null || isUnknown(known.backups) || isUnreadable(known.proofs);
+      const isUnread = known === null || isIncomplete(known);
       const keepsReported =
         (isUnread && clock.nowMs() - senderSinceMs < STALE_MS) || status.phase !== "serving";
       const observation = { problems, cost: costOf(status), keepsReported, ...(await readEvents(status)) };

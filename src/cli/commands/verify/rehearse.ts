@@ -134,7 +134,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const signal = persistentInterruptSignal();
   const start = clock.wall();
   const { file = "" } = options;
-  if (options.notify !== undefined) await loadNotifySpec(options.notify);
+  const givenNotify = options.notify === undefined ? undefined : await loadNotifySpec(options.notify);
   let subject = null as ProofSubject | null;
   const context = {
     ...driverEnvironment(),
@@ -146,7 +146,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   let pending = null as PendingTest | null;
   const store = (about: ProofSubject, record: ProofRecord) =>
     pending?.finish([record]) ?? storeRecords(about, file, [record], clock);
-  let told = { name: "rehearsal", notify: options.notify as string | NotifySpec | undefined };
+  let told = { name: "rehearsal", notify: givenNotify };
   /** An interruption is no news. */
   async function tell(result: ProofFacts["result"], details: string): Promise<void> {
     if (told.notify === undefined || signal.aborted) return;
@@ -155,7 +155,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   }
   async function begin() {
     const selected = await selectRehearsal(backup, options, command, (loaded, name, notify) => {
-      [subject, told] = [loaded, { name, notify: told.notify ?? notify }];
+      [subject, told] = [loaded, { name, notify: givenNotify ?? notify }];
     });
     const spec = withTokenDirectory(selected, options.certificates);
     await prepareEvidenceRoot(options.reports, "--reports");
